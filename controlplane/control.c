@@ -63,7 +63,7 @@ static int wait_a_moment(struct control *control) {
 /* The admin port applies the revoked names, so it opens only once the node has them. */
 static int serve_while_waiting(struct control *control) {
     const struct arbiter_health *health = arbiter_health(control->arbiter);
-    if (!health->unlisted && !health->is_empty)
+    if (!health->unlisted && !health->is_empty && !health->waits_for_older)
         return 0;
     if (health->is_empty && control->config.waits_empty)
         control->config.waits_empty(control->config.setting_context);

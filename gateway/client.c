@@ -494,7 +494,6 @@ static int open_port(struct mrn_gateway *g) {
                                    .stage = WIRE_STAGE_INGRESS,
                                    .incarnation = g->owner,
                                    .capacity = 16,
-                                   .follows_members = true,
                                    .names = net_names(g->net),
                                    .ranges = {WIRE_RANGE_NONE, WIRE_RANGE_NONE}};
     c.session = randombytes_random() | 1;

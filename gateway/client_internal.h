@@ -122,6 +122,7 @@ struct mrn_gateway {
     bool leader_resigned;           /* its latest vector says that it no longer leads */
     _Atomic bool commits_stopped;   /* the leader's latest vector says so */
     uint64_t leader_seen_us;        /* the last `attended_us` with a leader, or without any node */
+    _Atomic bool is_cluster_old;    /* gateway_is_cluster_old */
     _Atomic uint64_t leaderless_us; /* gateway_leaderless_us */
     _Atomic uint32_t refusal;       /* gateway_refusal */
     uint64_t refusals_before_silence;              /* of the sessions, when a node was last heard */

@@ -127,6 +127,13 @@ void gateway_calls_reads_run(struct mrn_gateway *g) {
     gateway_tasks_tick(&g->tasks, g->now_us, g->leader);
 }
 
+/* Release 0.5.0 added the first, and level 10 the second. No flag stands for level 11. */
+#define CURRENT_FLAGS (WIRE_VECTOR_ENDS | WIRE_VECTOR_TRACE_STATE)
+
+bool gateway_is_cluster_old(struct mrn_gateway *g) {
+    return atomic_load_explicit(&g->is_cluster_old, memory_order_relaxed);
+}
+
 void gateway_calls_reads_listen(struct mrn_gateway *g, uint8_t node,
                                 const struct wire_frame *frame) {
     struct wire_vector vector;
@@ -134,6 +141,10 @@ void gateway_calls_reads_listen(struct mrn_gateway *g, uint8_t node,
     if (frame->kind == WIRE_VECTOR) {
         memcpy(&vector, frame->payload, sizeof vector);
         gateway_reads_node_has(&g->reads, node, vector.exec_seq);
+        if (vector.is_leader)
+            atomic_store_explicit(&g->is_cluster_old,
+                                  (frame->flags & CURRENT_FLAGS) != CURRENT_FLAGS,
+                                  memory_order_relaxed);
         if (vector.is_leader)
             g->leader = node;
         if (node == g->leader) {

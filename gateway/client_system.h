@@ -68,6 +68,10 @@ uint32_t gateway_refusal(struct mrn_gateway *gateway);
 /* Whether the gateway serves no cluster because its seeds belong to two, which `ret_text` then names. */
 bool gateway_seeds_conflict(struct mrn_gateway *gateway, char ret_text[GATEWAY_CAUSE_BYTES]);
 
+/* Whether the leader is of a release or a level that is too old. Calls then fail, because such nodes may
+ * not enforce access rules. */
+bool gateway_is_cluster_old(struct mrn_gateway *gateway);
+
 /* How often a node and this gateway disagreed on whether packets may be plaintext, and the last such node. */
 struct gateway_plaintext_refusal {
     uint64_t count;

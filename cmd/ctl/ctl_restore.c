@@ -374,11 +374,7 @@ static void print(const struct restoring *r) {
     if (r->omitted.omissions.held_count)
         printf("omitted calls whose retries are held until `maroonctl task release`: %" PRIu64 "\n",
                r->omitted.omissions.held_count);
-    if (runtime_level(s->runtime) >= level_of(FEATURE_ARCHIVED_LOG))
-        printf("start the nodes with these directories; they may keep their store-url\n");
-    else
-        printf("start the nodes with these directories; give them a new store-url, because their "
-               "dumps do not continue the old cluster's, or run `maroonctl upgrade`\n");
+    printf("start the nodes with these directories; they may keep their store-url\n");
 }
 
 bool ctl_restore_read_target(const struct ctl_options *options, struct loss_target *ret_target) {

@@ -7,14 +7,13 @@
 #include "ctl/ctl.h"
 #include "ctl/ctl_admin.h"
 #include "ctl/ctl_deploy.h"
-#include "ctl/ctl_upgrade_checklist.h"
-#include "proto/call_ids.h"
 #include "proto/levels.h"
 
 struct levels {
     uint64_t level, newest; /* of the cluster; that some program knows. 0: nobody said */
     int place;              /* of the node that runs that program */
     char missing[512];      /* why the next level cannot be; "": it can */
+    bool jump_waits;        /* logical time waits for `clock confirm` */
 };
 
 static struct levels levels_of(json_t *statuses[CTL_NODES_MAX]) {
@@ -24,6 +23,8 @@ static struct levels levels_of(json_t *statuses[CTL_NODES_MAX]) {
         uint64_t newest = ctl_number(statuses[i], "newestLevel");
         if (level > found.level)
             found.level = level;
+        found.jump_waits |=
+            json_is_true(json_object_get(json_object_get(statuses[i], "clock"), "jumpWaits"));
         if (newest <= found.newest)
             continue;
         const char *why = json_string_value(json_object_get(statuses[i], "notUpgradable"));
@@ -46,7 +47,7 @@ static struct levels levels_now(const struct ctl_options *options) {
 void ctl_level_print(json_t *statuses[CTL_NODES_MAX]) {
     struct levels levels = levels_of(statuses);
     if (!levels.level)
-        return; /* of programs that know no levels */
+        return;
     printf("level %" PRIu64, levels.level);
     if (levels.newest > levels.level && levels.missing[0])
         printf("; not yet %" PRIu64 ": %s", levels.level + 1, levels.missing);
@@ -110,38 +111,12 @@ static void print_old_readers(const struct ctl_options *options, uint64_t level)
     ctl_statuses_free(statuses);
 }
 
-/* Names the gateways whose key ranges become the ids of child and background calls. */
-static void print_displaced_gateways(const struct ctl_options *options,
-                                     const struct levels *levels) {
-    const uint64_t level = level_of(FEATURE_SIGNED_IDS), first = wire_tx_range(CALL_IDS_FIRST);
-    if (levels->level >= level || levels->newest < level)
-        return;
-
-    json_t *status = ctl_http_json(options->nodes[levels->place], "/v1/status");
-    json_t *ranges = json_object_get(status, "ranges"), *entry;
-    size_t index;
-    json_array_foreach(ranges, index, entry) {
-        if (call_ids_cover_range(ctl_number(entry, "range")))
-            printf("a gateway is pinned to key range %" PRIu64 ", which level %" PRIu64
-                   " reserves for background calls; set its key-range below %" PRIu64 "\n",
-                   ctl_number(entry, "range"), level, first);
-    }
-
-    if (ctl_number(status, "rangeCount") > json_array_size(ranges))
-        printf("only %zu key ranges were checked; make sure that each gateway's key-range is below "
-               "%" PRIu64 "\n",
-               json_array_size(ranges), first);
-    json_decref(status);
-}
-
 int ctl_upgrade(const struct ctl_options *options) {
     struct levels levels = levels_now(options);
     if (!levels.newest) {
-        fprintf(stderr, "maroonctl: none of these nodes runs a release that supports upgrades\n");
+        fprintf(stderr, "maroonctl: no node reports its level; see `maroonctl status`\n");
         return 1;
     }
-    if (options->check)
-        ctl_upgrade_checklist_print(options, levels.level);
     if (levels.newest <= levels.level)
         printf("the cluster is at level %" PRIu64 ", the newest that these nodes support\n",
                levels.level);
@@ -157,12 +132,16 @@ int ctl_upgrade(const struct ctl_options *options) {
             levels.level + 1);
         print_features(levels.level + 1);
         print_old_readers(options, levels.newest);
-        print_displaced_gateways(options, &levels);
-        if (options->check)
+        if (options->check) {
+            printf("the changelog lists the steps to take before and after the upgrade\n");
             return 0;
+        }
         if (!step(options, &levels))
             return 1;
     }
+    if (levels.jump_waits)
+        printf("a jump of logical time waits for confirmation: if the clocks are right, run "
+               "`maroonctl clock confirm`\n");
     if (!levels.level)
         fprintf(stderr, "maroonctl: no node reports the cluster's level; run the command again\n");
     return !levels.level;

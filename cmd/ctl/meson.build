@@ -1,5 +1,5 @@
 ctl_sources = files('maroonctl.c', 'ctl_cat.c', 'ctl_rows.c', 'ctl_dump.c', 'ctl_dump_now.c', 'ctl_etcd.c', 'ctl_options.c', 'ctl_epochs.c', 'ctl_restore.c', 'ctl_settings.c', 'ctl_status.c',
-  'ctl_loss.c', 'ctl_term.c', 'ctl_top.c', 'ctl_upgrade.c', 'ctl_upgrade_checklist.c', 'ctl_verify.c', 'ctl_app.c', 'ctl_deploy.c', 'ctl_orders.c', 'ctl_task.c', 'ctl_history.c', 'app/app_logs.c', 'app/app_new.c', 'app/app_wasm.c', 'app/app_dev.c', 'app/app_plan.c', 'app/app_rows.c', 'app/app_test.c', 'app/app_checks.c', 'app/app_calls.c', 'app/app_epochs.c', 'app/app_outside.c')
+  'ctl_loss.c', 'ctl_term.c', 'ctl_top.c', 'ctl_upgrade.c', 'ctl_verify.c', 'ctl_app.c', 'ctl_deploy.c', 'ctl_orders.c', 'ctl_task.c', 'ctl_history.c', 'app/app_logs.c', 'app/app_new.c', 'app/app_wasm.c', 'app/app_dev.c', 'app/app_plan.c', 'app/app_rows.c', 'app/app_test.c', 'app/app_checks.c', 'app/app_calls.c', 'app/app_epochs.c', 'app/app_outside.c')
 ctl_sources += files('app/app_env.c', 'app/app_make.c', 'app/app_process.c', 'app/app_watch.c', 'app/app_worker.c')
 ctl_sources += files('ctl_task_change.c', 'ctl_events.c', 'ctl_task_held.c', 'ctl_task_repair.c', 'ctl_dry_run.c')
 ctl_sources += files('ctl_commands.c', 'ctl_flags.c', 'ctl_lookup.c', 'ctl_help.c', 'ctl_completion.c')

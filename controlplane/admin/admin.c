@@ -21,6 +21,7 @@
 #include "controlplane/admin/admin_routes.h"
 #include "controlplane/admin/admin_standby.h"
 #include "maroon/error.h"
+#include "proto/levels.h"
 #include "security/report.h"
 
 #define BACKLOG 64
@@ -151,9 +152,30 @@ static const struct admin_route *allowed(struct admin *admin, struct admin_reque
     return NULL;
 }
 
+/* These commands lead to an upgrade, or don't depend on the state. */
+static bool works_at_any_level(const struct admin_route *route) {
+    static const char *const PATHS[] = {"/v1/upgrade", "/v1/clock/confirm", "/v1/term-base",
+                                        "/v1/loss",    "/v1/handover",      "/v1/revoke"};
+    for (size_t i = 0; i < sizeof PATHS / sizeof *PATHS; i++)
+        if (strcmp(route->path, PATHS[i]) == 0)
+            return true;
+    return route->method == ADMIN_GET;
+}
+
 static enum MHD_Result answer_route(struct admin *admin, struct admin_request *request) {
-    return admin->setup.mailbox ? request->route->answer(admin, request)
-                                : admin_standby_answer(admin, request);
+    if (!admin->setup.mailbox)
+        return admin_standby_answer(admin, request);
+
+    struct mailbox_facts facts;
+    mailbox_facts_read(mailbox_status(admin->setup.mailbox), &facts);
+    if (level_is_served(facts.level) || works_at_any_level(request->route))
+        return request->route->answer(admin, request);
+    /* A new, restored or restarted node reaches the fenced level without an operator. */
+    if (level_is_served(arbiter_genesis(admin->setup.arbiter)->protocol_version))
+        return admin_reply_message(request->connection, MHD_HTTP_SERVICE_UNAVAILABLE,
+                                   "this node is still starting");
+    return admin_reply_message(request->connection, MHD_HTTP_CONFLICT,
+                               "the data is from an older release: run `maroonctl upgrade`");
 }
 
 /* Runs again whenever the request is resumed. */

@@ -1,6 +1,7 @@
 /* Whether this node is ready, and the alarms about commits that do not happen. */
 #include "controlplane/admin/admin.h"
 #include "controlplane/admin/admin_damage.h"
+#include "proto/levels.h"
 
 #define READY_WAIT_NS UINT64_C(2000000000)
 #define ALARM_WAIT_NS UINT64_C(5000000000) /* longer than a slow failover */
@@ -29,6 +30,8 @@ const char *admin_not_ready(const struct mailbox_facts *facts) {
     for (int i = 0; i < WIRE_NODES_MAX; i++)
         if (facts->peer_commit_seq[i] > facts->commit_seq + MAILBOX_READY_LAG_EPOCHS)
             return "commits lag behind a peer";
+    if (!level_is_served(facts->level))
+        return "its data has not been upgraded; if this lasts, run `maroonctl upgrade`";
     return NULL;
 }
 

@@ -11,6 +11,8 @@ static const char *reason_to_wait(const struct admin_setup *setup) {
     const struct arbiter_health *health = arbiter_health(setup->arbiter);
     if (arbiter_is_stopped(setup->arbiter))
         return "a restore is in progress";
+    if (health->waits_for_older)
+        return "this node waits for the nodes of a release before 0.5.0 to stop";
     if (!health->is_empty)
         return health->unlisted ? "this node waits to be added to the cluster"
                                 : "this node is starting";

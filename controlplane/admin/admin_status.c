@@ -189,17 +189,7 @@ static json_t *notes_json(const struct admin_setup *setup) {
 
 bool admin_upgradable(const struct admin_setup *setup, uint32_t level,
                       char ret_why[ARBITER_WHY_BYTES]) {
-    uint32_t tables = atomic_load(&mailbox_status(setup->mailbox)->calls.tables_short);
-    if (!arbiter_all_know(setup->arbiter, level, ret_why))
-        return false;
-    if (!tables || !level_has(level, FEATURE_SYSTEM_TABLES))
-        return true;
-    snprintf(
-        ret_why, ARBITER_WHY_BYTES,
-        "the cluster needs room for %u more system table%s: remove tables from an application, "
-        "deploy it, and run `maroonctl app prune`",
-        tables, tables == 1 ? "" : "s");
-    return false;
+    return arbiter_all_know(setup->arbiter, level, ret_why);
 }
 
 /* `notUpgradable`: why the cluster cannot go on to the next level that this program knows. */

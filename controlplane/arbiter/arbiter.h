@@ -129,9 +129,10 @@ enum arbiter_record { ARBITER_RECORD_OURS = 0, ARBITER_RECORD_NONE, ARBITER_RECO
 
 /* What operators should see; also in /v1/status and /metrics. */
 struct arbiter_health {
-    bool no_space;  /* etcd's quota is used up: no leader, range, publication */
-    bool contacted; /* etcd has responded at least once */
-    bool unlisted;  /* while opening: the node has had to wait to become a member */
+    bool no_space;        /* etcd's quota is used up: no leader, range, publication */
+    bool contacted;       /* etcd has responded at least once */
+    bool unlisted;        /* while opening: the node has had to wait to become a member */
+    bool waits_for_older; /* while opening: a member runs a release that must stop first */
     bool
         is_empty; /* while opening: it has no data, and waits for a leader or for permission to create a cluster */
     enum arbiter_record record;  /* as last read */

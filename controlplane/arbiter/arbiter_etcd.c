@@ -258,6 +258,7 @@ static void entered_read(void *context, const struct etcd_answer *answer) {
     }
     (void)arbiter_etcd_listing_seen(arbiter, arbiter_etcd_only_kv(&answer->responses[4]));
     if (!arbiter_etcd_store_fits(arbiter) || !arbiter_etcd_may_join(arbiter) ||
+        !arbiter_etcd_older_have_stopped(arbiter) ||
         (!arbiter->genesis_known && !may_create(arbiter)) || !arbiter_etcd_enter_index(arbiter))
         return;
     if (arbiter->genesis_known)

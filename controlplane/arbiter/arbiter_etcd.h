@@ -61,6 +61,7 @@ struct arbiter_etcd {
     uint32_t enter_failures;
     uint64_t probe_nonce;
     uint32_t probe_questions;
+    uint8_t older_index;            /* of the next member to probe for an older release */
     uint64_t copy_process, copy_ns; /* that registered a copy of our store last, and when we did */
     uint64_t runs_elsewhere; /* process token of a peer whose cluster our last read did not show */
     struct arbiter_member probed;
@@ -196,6 +197,8 @@ void arbiter_etcd_follow_durability(struct arbiter_etcd *arbiter, const char *ge
                                     const char *config_text);
 /* Whether the node may register. If not, it reads again later or ends the opening. */
 bool arbiter_etcd_may_join(struct arbiter_etcd *arbiter);
+/* Whether no member runs a release that predates LEVEL_SERVED_MIN. If not, it reads again later. */
+bool arbiter_etcd_older_have_stopped(struct arbiter_etcd *arbiter);
 
 /* members; `kv` is NULL for an absent key. Both return whether the key has changed. */
 bool arbiter_etcd_listing_seen(struct arbiter_etcd *arbiter, const struct etcd_kv *kv);

@@ -7,6 +7,7 @@
 #include "common/log.h"
 #include "controlplane/arbiter/arbiter_etcd.h"
 #include "maroon/error.h"
+#include "proto/levels.h"
 
 /* Whose index and whose store it is, before anything is written under our name.
  *
@@ -48,6 +49,38 @@ static void probe_begin(struct arbiter_etcd *arbiter, const struct arbiter_membe
     arbiter->probe_nonce = arbiter_random();
     arbiter->probe_questions = 0;
     probe_step(arbiter);
+}
+
+/* ---- nodes of older releases ---- */
+
+static void older_probed(struct arbiter_etcd *arbiter, bool alive) {
+    arbiter->base.health.waits_for_older = alive;
+    if (!alive)
+        arbiter->older_index++;
+    else if (arbiter->waiting_logged++ % SAY_EVERY == 0)
+        mrn_log_warning(
+            "waiting_for_older_node",
+            "node=%u address=%s do=\"that node runs a release before 0.5.0: replace the "
+            "programs of all nodes, and then run maroonctl upgrade\"",
+            arbiter->older_index, mrn_log_quote(arbiter->probed.address));
+    arbiter_etcd_enter_again(arbiter, alive ? AGAIN_MS : 0);
+}
+
+/* This node would serve no gateway, so as the leader it would stop a cluster that still works. Only
+ * live processes count: a member that has lost its disk registers only once there is a leader. */
+bool arbiter_etcd_older_have_stopped(struct arbiter_etcd *arbiter) {
+    const struct control_config *config = arbiter->base.setup.config;
+    if (!config->probe || level_is_served(arbiter->base.genesis.protocol_version))
+        return true;
+    for (; arbiter->older_index < WIRE_NODES_MAX; arbiter->older_index++) {
+        const struct arbiter_member *member = &arbiter->base.members[arbiter->older_index];
+        if (arbiter_is_registered(member) && !level_is_served(member->level) &&
+            arbiter->older_index != config->node_index) {
+            probe_begin(arbiter, member, older_probed);
+            return false;
+        }
+    }
+    return true;
 }
 
 /* ---- our registration ---- */

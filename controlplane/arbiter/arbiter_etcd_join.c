@@ -89,12 +89,8 @@ bool arbiter_etcd_may_join(struct arbiter_etcd *arbiter) {
         return true;
     if (keep_waiting(arbiter))
         mrn_log_warning("waiting_for_membership",
-                        "cluster=%s node=%u do=\"this node is not a member: run %s`maroonctl "
+                        "cluster=%s node=%u do=\"this node is not a member: run `maroonctl "
                         "member add %u`, or correct index\"",
-                        config->cluster, config->node_index,
-                        level_has(base->genesis.protocol_version, FEATURE_MEMBERSHIP)
-                            ? ""
-                            : "`maroonctl upgrade`, then ",
-                        config->node_index);
+                        config->cluster, config->node_index, config->node_index);
     return false;
 }

@@ -16,6 +16,7 @@
 #include "controlplane/loss.h"
 #include "dataplane/journal/journal.h"
 #include "maroon/error.h"
+#include "proto/levels.h"
 #include "proto/minmax.h"
 
 #define MARK "restore.unfinished"
@@ -48,6 +49,11 @@ static void plan_identity(struct restore_plan *plan) {
     plan->configuration_id = arbiter_configuration_id(&plan->genesis);
 }
 
+/* The nodes step to this level by themselves, as those of a new cluster do. */
+static uint32_t restored_level(const struct restore_state *state) {
+    return max_of(runtime_level(state->runtime), (uint32_t)LEVEL_SERVED_MIN);
+}
+
 /* For a state of another cluster than the one that the genesis was made for. */
 static void adopt_state(const struct restore_state *state, struct arbiter_genesis *genesis) {
     const struct snapshot_sizes *sizes = &state->any->head.sizes;
@@ -61,7 +67,7 @@ static void adopt_state(const struct restore_state *state, struct arbiter_genesi
                                 .idempotency_bytes = sizes->idempotency_bytes,
                                 .idempotency_span_s = sizes->idempotency_span_us / 1000000,
                                 .max_transaction_bytes = sizes->max_transaction_bytes};
-    genesis->protocol_version = runtime_level(state->runtime);
+    genesis->protocol_version = restored_level(state);
     runtime_setting_fact(state->runtime, WIRE_SETTING_PARTITION, &partition);
     memset(genesis->initial_settings, 0, sizeof genesis->initial_settings);
     genesis->initial_settings[wire_setting_index(WIRE_SETTING_PARTITION)] = partition.value;
@@ -111,7 +117,7 @@ void restore_cluster_plan_in_place(const struct control_config *config,
                                                           : nodes[i].incarnation;
         plan->registered[i] = nodes[i].mod_revision;
     }
-    genesis->protocol_version = max_of(genesis->protocol_version, runtime_level(state->runtime));
+    genesis->protocol_version = max_of(genesis->protocol_version, restored_level(state));
     plan_identity(plan);
 }
 

@@ -232,15 +232,6 @@ void net_session_greet(struct net_sessions *s) {
             session_introduce(s, &s->peers[i]);
 }
 
-void net_session_leave_first(struct net_sessions *s) {
-    if (s->left_first)
-        return;
-    s->left_first = true;
-    for (uint32_t i = 0; i < s->node_count; i++)
-        if (s->peers[i].version == WIRE_PACKET_VERSION_FIRST)
-            session_renew(s, &s->peers[i]);
-}
-
 /* ---- lookups ---- */
 
 struct net_peer *net_session_node(struct net_sessions *s, uint8_t index) {

@@ -82,7 +82,6 @@ struct net_session_config {
                                          session need numbers apart */
     struct net_names *names;          /* of nodes whose address is a stand-in; NULL: none is */
     uint32_t payload_bytes; /* the longest that our interface takes; 0: NET_SESSION_PAYLOAD_BYTES */
-    bool follows_members;   /* gateway: its HELLOs have WIRE_HELLO_FOLLOWS_MEMBERS */
     bool takes_segments;    /* its HELLOs have WIRE_HELLO_SEGMENTS */
     const _Atomic bool *has_leader; /* node: for WIRE_HELLO_HAS_LEADER; may be NULL */
 };
@@ -95,9 +94,7 @@ struct net_peer {
     uint8_t stage;              /* of the peer's endpoint */
     bool knows_us;              /* its last HELLO named our session */
     uint8_t version;            /* of packets to it */
-    bool follows_members;       /* its last HELLO had WIRE_HELLO_FOLLOWS_MEMBERS */
-    bool knows_level_10;        /* the same for WIRE_HELLO_LEVEL_10 */
-    bool takes_segments;        /* the same for WIRE_HELLO_SEGMENTS */
+    bool takes_segments;        /* its last HELLO had WIRE_HELLO_SEGMENTS */
     uint16_t packet_bytes;      /* of the longest that is filled for it */
     uint16_t takes_bytes;       /* what it says that its interface takes; 0: it does not say */
     uint32_t generation;        /* + 1 whenever the record stands for another process */
@@ -149,10 +146,6 @@ void net_session_set_directory(struct net_sessions *sessions,
 
 /* Whether packets to the node go to its configured address. */
 bool net_session_at_configured(const struct net_sessions *sessions, const struct net_peer *node);
-
-/* From now on nodes that speak the first packet version only are no peers: they are of a build that
- * cannot follow the cluster any more. Gateways may. May be called again. */
-void net_session_leave_first(struct net_sessions *sessions);
 
 /* Own facts that change while running: a gateway's owner token (with it the session, random and not
  * 0: an older HELLO that comes late does not bring the old token back) and its ranges, told to all

@@ -62,7 +62,6 @@ struct net_sessions {
     struct net_session_config own;
     uint64_t packet_number;
     struct net_channels *channels; /* NULL: security is off */
-    bool left_first;               /* net_session_leave_first */
     struct net_peer *peers;        /* nodes first: WIRE_NODES_MAX, then gateways */
     uint32_t *slots;               /* number + 1 of a peer; 0: empty */
     uint32_t peer_max, slot_mask;

@@ -232,11 +232,10 @@ static enum wire_drop take_hello(struct net_sessions *s, const struct wire_hello
             answer(s, source, via, hello->stage, hello->session, 0);
         return refuse(s, WIRE_DROP_CONFIGURATION, source, hello);
     }
-    uint8_t version = hello->newest < WIRE_PACKET_VERSION_NEWEST && !via
-                          ? WIRE_PACKET_VERSION_FIRST
-                          : WIRE_PACKET_VERSION_NEWEST;
-    if (s->left_first && hello->role == WIRE_ROLE_NODE && version == WIRE_PACKET_VERSION_FIRST)
-        return refuse_version(s, source, version);
+    if (hello->role == WIRE_ROLE_NODE && hello->newest < WIRE_PACKET_VERSION_NEWEST && !via)
+        return refuse_version(s, source, WIRE_PACKET_VERSION_FIRST);
+    if (hello->role == WIRE_ROLE_GATEWAY && !(flags & WIRE_HELLO_LEVEL_10))
+        return refuse(s, WIRE_DROP_VERSION, source, hello);
     enum wire_drop reason = hello->role == WIRE_ROLE_NODE
                                 ? node_hello(s, hello, source, via, now_us, &peer, &renewed)
                                 : gateway_hello(s, hello, source, via, now_us, &peer);
@@ -252,8 +251,6 @@ static enum wire_drop take_hello(struct net_sessions *s, const struct wire_hello
     if (s->own.role == WIRE_ROLE_GATEWAY && (id == 0 || !s->lineage.origin))
         s->lineage = wire_lineage_of_hello(hello);
     peer->stage = hello->stage;
-    peer->follows_members = flags & WIRE_HELLO_FOLLOWS_MEMBERS;
-    peer->knows_level_10 = flags & WIRE_HELLO_LEVEL_10;
     peer->takes_segments = flags & WIRE_HELLO_SEGMENTS;
     peer->incarnation = hello->incarnation;
     peer->process_token = hello->process_token;
@@ -261,13 +258,11 @@ static enum wire_drop take_hello(struct net_sessions *s, const struct wire_hello
     peer->knows_us = hello->your_session == s->own.session;
     if (s->channels) {
         channel_hello_taken(s, peer, flags, renewed, via);
-        if (!via && channel_binding(s, peer)->encrypts) { /* its encrypted HELLO is still to come */
+        if (!via && channel_binding(s, peer)->encrypts) /* its encrypted HELLO is still to come */
             peer->knows_us = false;
-            version = WIRE_PACKET_VERSION_NEWEST;
-        }
     }
-    if (peer->version != version) {
-        peer->version = version;
+    if (peer->version != WIRE_PACKET_VERSION_NEWEST) {
+        peer->version = WIRE_PACKET_VERSION_NEWEST;
         session_path_forget(s, peer);
     }
     s->quiet_until_us = 0;
@@ -528,7 +523,7 @@ static uint32_t write_hello(struct net_sessions *s, void *bytes, struct channel 
     session_control_begin(&writer, bytes, NET_HELLO_PACKET_BYTES + WIRE_SEAL_BYTES, stage, via);
     if (s->channels && !via)
         flags |= WIRE_HELLO_SECURABLE;
-    if (s->own.follows_members)
+    if (s->own.role == WIRE_ROLE_GATEWAY)
         flags |= WIRE_HELLO_FOLLOWS_MEMBERS | WIRE_HELLO_LEVEL_10;
     if (s->own.takes_segments)
         flags |= WIRE_HELLO_SEGMENTS;

@@ -400,12 +400,7 @@ static void progress_tell(struct replica *r, struct range *g) {
     a->outcome = replica_relay_offered(r);
     uint32_t level = MUTANT(level_folds_early) ? r->level_wanted : r->exec_level;
     a->frame_flags = level_has(level, FEATURE_FOLDED_BODIES) ? WIRE_VECTOR_FOLDS : 0;
-    if (level_has(r->exec_level, FEATURE_CALLERS))
-        a->frame_flags |= WIRE_VECTOR_CALLERS;
-    if (level_has(r->exec_level, FEATURE_TRACES))
-        a->frame_flags |= WIRE_VECTOR_TRACES;
-    if (level_has(r->exec_level, FEATURE_TRACE_STATE))
-        a->frame_flags |= WIRE_VECTOR_TRACE_STATE;
+    a->frame_flags |= WIRE_VECTOR_CALLERS | WIRE_VECTOR_TRACES | WIRE_VECTOR_TRACE_STATE;
     if (level_has(r->exec_level, FEATURE_DEFERRAL))
         a->frame_flags |= WIRE_VECTOR_DEFERS;
     if (r->health.stalled)

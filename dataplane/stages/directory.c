@@ -40,7 +40,7 @@ void stage_directory_update_fetch(struct stage *s) {
 }
 
 void stage_directory_send(struct ingress *in, struct net_peer *gateway) {
-    if (in->directory_version && gateway->follows_members)
+    if (in->directory_version)
         outbox_frame(&in->port.outbox, gateway, in->worker->now_us, WIRE_DIRECTORY, 0,
                      &in->directory, sizeof in->directory, NULL, 0);
 }

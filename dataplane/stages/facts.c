@@ -412,10 +412,7 @@ void stage_facts_poll(struct stage *s) {
     m->logical_time_us = f.logical_time_us;
     m->time = f.time;
     m->level = f.level;
-    atomic_store_explicit(&s->may_pull, level_has(f.level, FEATURE_PENDING_READS),
-                          memory_order_relaxed);
-    if (f.level > WIRE_LEVEL_FIRST)
-        net_session_leave_first(s->gossip.port.sessions);
+    atomic_store_explicit(&s->serves, level_is_served(f.level), memory_order_relaxed);
     m->commit_hash = f.commit_hash;
     m->exec_hash = f.exec_hash;
     m->result_hash = f.result_hash;

@@ -184,9 +184,7 @@ static void take_question(struct ingress *in, struct net_peer *peer, uint32_t nu
 }
 
 static void take_read(struct ingress *in, uint32_t number, const struct wire_frame *frame) {
-    struct read *read =
-        read_table_open(&in->read_table, in->worker->now_us, number, frame,
-                        atomic_load_explicit(&in->stage->may_pull, memory_order_relaxed));
+    struct read *read = read_table_open(&in->read_table, in->worker->now_us, number, frame);
     if (!read) {
         port_drop(&in->port, WIRE_DROP_RING_FULL);
         return;
@@ -203,6 +201,8 @@ static void take_frame(void *context, struct net_received *received,
     uint32_t number = in->first_gateway + net_session_number(in->port.sessions, peer);
     if (peer->role != WIRE_ROLE_GATEWAY)
         port_drop(&in->port, WIRE_DROP_FRAME_ROLE);
+    else if (!atomic_load_explicit(&in->stage->serves, memory_order_relaxed))
+        port_drop(&in->port, WIRE_DROP_VERSION);
     else if (frame->kind == WIRE_TX)
         take_txs(in, received, number, *frame);
     else if (frame->kind == WIRE_RANGE_RENEW)

@@ -445,7 +445,7 @@ struct stage {
     _Atomic int trail_error;         /* of status->trails_lost, the newest */
     _Atomic uint64_t reads_until_ns; /* the state may be shown until then */
     _Atomic uint64_t catch_up_ns;    /* until then, a long call explains why execution lags */
-    _Atomic bool may_pull;           /* the level has FEATURE_PENDING_READS */
+    _Atomic bool serves;             /* level_is_served, for the executed level */
     _Atomic uint64_t
         body_ns; /* when the last body came, to a millisecond, or a durable call went on */
     struct {

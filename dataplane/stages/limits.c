@@ -13,8 +13,6 @@ void stage_limits_heard(struct ingress *in, const struct net_peer *peer, uint32_
                           memory_order_relaxed);
     atomic_store_explicit(&gateway->owner, peer->incarnation, memory_order_relaxed);
     atomic_store_explicit(&gateway->limits, SAID(peer), memory_order_relaxed);
-    atomic_store_explicit(&gateway->follows_members, peer->follows_members, memory_order_relaxed);
-    atomic_store_explicit(&gateway->knows_level_10, peer->knows_level_10, memory_order_relaxed);
     atomic_store_explicit(&gateway->heard_ns, in->worker->now_ns, memory_order_relaxed);
 }
 

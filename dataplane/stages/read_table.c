@@ -37,7 +37,7 @@ static struct read *take_slot(struct read_table *t) {
 }
 
 struct read *read_table_open(struct read_table *t, uint64_t now_us, uint32_t gateway,
-                             const struct wire_frame *frame, bool may_pull) {
+                             const struct wire_frame *frame) {
     struct read *read = take_slot(t);
     if (!read)
         return NULL;
@@ -46,7 +46,7 @@ struct read *read_table_open(struct read_table *t, uint64_t now_us, uint32_t gat
     read->length_bytes = (uint16_t)(frame->length_bytes - sizeof read->head);
     read->prefix_bytes = 0;
     read->tracked = frame->flags & WIRE_READ_TRACKED;
-    read->pulls = may_pull && (frame->flags & WIRE_READ_PULLS);
+    read->pulls = frame->flags & WIRE_READ_PULLS;
     memcpy(&read->head, frame->payload, sizeof read->head);
     memcpy(read->bytes, frame->payload + sizeof read->head, read->length_bytes);
     if (frame->kind == WIRE_READ_AS) {

@@ -63,10 +63,9 @@ struct read_table {
 int read_table_init(struct read_table *table, read_table_send send, void *context);
 void read_table_free(struct read_table *table); /* also of a zeroed table */
 
-/* Takes a valid READ or READ_AS. `may_pull`: the level allows the frames for pending reads. Returns
- * NULL if the table is full. */
+/* Takes a valid READ or READ_AS. Returns NULL if the table is full. */
 struct read *read_table_open(struct read_table *table, uint64_t now_us, uint32_t gateway,
-                             const struct wire_frame *frame, bool may_pull);
+                             const struct wire_frame *frame);
 void read_table_close(struct read_table *table, struct read *read);
 
 /* Execution: whether a read may start. Its response could be large. */

@@ -137,6 +137,9 @@ static void answer_error(struct request *r) {
                               "too many transactions are in flight; try again");
         r->reason = "OVERLOADED";
         break;
+    case MRN_ERR_NO_CALLERS:
+        server_refuse_for_now(r, MRN_CODE_UNAVAILABLE, mrn_error_text(MRN_ERR_NO_CALLERS));
+        break;
     case MRN_ERR_TOO_LARGE: server_refuse_too_large(r); break;
     case MRN_ERR_TIMEOUT:
         if (has_id && gateway_leaderless_us(r->server->gateway))

@@ -25,6 +25,7 @@
 #include "gateway/watch/watch.h"
 #include "proto/wire.h"
 #include "security/summary.h"
+#include <maroon/error.h>
 
 #define LATENCY_BUCKETS 24 /* up to 8 s */
 
@@ -263,6 +264,10 @@ void server_ready(struct request *r) {
         snprintf(text, sizeof text, "no node accepts this gateway: %s (%s); check identity-file\n",
                  security_refusal_text(refusal), identity_refusal_name(refusal));
         server_respond_text(r, 503, "text/plain", text);
+        return;
+    }
+    if (gateway_is_cluster_old(r->server->gateway)) {
+        server_respond_text(r, 503, "text/plain", mrn_error_text(MRN_ERR_NO_CALLERS));
         return;
     }
     char conflict[GATEWAY_CAUSE_BYTES];

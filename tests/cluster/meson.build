@@ -306,6 +306,7 @@ foreach name, scenario : {
   'stores': ['storage/stores.py', 240, []],
   'released': ['upgrades/released.py', 300, []],
   'released_cluster': ['upgrades/released_cluster.py', 400, []],
+  'old_data': ['upgrades/old_data.py', 400, []],
   'released_lockers': ['upgrades/released_lockers.py', 600, []],
   'released_claims': ['upgrades/released_claims.py', 900, []],
   'released_calls': ['upgrades/released_calls.py', 900, []],

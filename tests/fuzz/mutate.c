@@ -25,8 +25,8 @@ static void fill(struct mutator *m, void *bytes, size_t length) {
 uint32_t mutate_hello(struct mutate_endpoint *e, uint8_t *packet) {
     struct wire_writer writer;
     wire_writer_begin(&writer, packet, WIRE_PACKET_MAX_BYTES, e->stage, 0);
-    struct wire_hello *frame =
-        wire_writer_frame(&writer, WIRE_HELLO, WIRE_HELLO_WANT_REPLY, sizeof *frame);
+    struct wire_hello *frame = wire_writer_frame(
+        &writer, WIRE_HELLO, WIRE_HELLO_WANT_REPLY | WIRE_HELLO_LEVEL_10, sizeof *frame);
     *frame = (struct wire_hello){.session = e->session,
                                  .role = WIRE_ROLE_GATEWAY,
                                  .incarnation = e->owner,

@@ -163,13 +163,19 @@ static void follow_clock(struct dev *dev) {
     dev->clock_polled_ms = clock_now_ms();
 }
 
-/* Waits until http://address/readyz says yes. */
+static long status_of(const char *address, const char *method, const char *path) {
+    char *body = NULL;
+    const long status = ctl_http(address, method, path, &body);
+    free(body);
+    return status;
+}
+
+/* Waits until http://address/readyz says yes, and upgrades the node's data step by step. */
 static bool ready(struct dev *dev, const char *address, pid_t pid) {
     for (uint64_t until = clock_now_ms() + READY_MS; clock_now_ms() < until; usleep(20000)) {
-        char *body = NULL;
-        long status = ctl_http(address, "GET", "/readyz", &body);
-        free(body);
-        if (status == 200)
+        const bool is_ready = status_of(address, "GET", "/readyz") == 200;
+        const bool steps = pid == dev->node && status_of(address, "POST", "/v1/upgrade") == 202;
+        if (is_ready && !steps)
             return true;
         if (ended(pid))
             return false;

@@ -16,11 +16,6 @@ def run(*words, admin=None, status=0, program=CTL, environment=None, **options):
     return done
 
 
-def checklist(output):
-    """Returns the subject of each item that the output of `upgrade --check` names."""
-    return {line.split(": ")[1] for line in output.splitlines() if line.startswith("  applies: ")}
-
-
 def output(*words, **options):
     """Like run, but returns the standard output followed by the standard error."""
     done = run(*words, **options)

@@ -327,11 +327,12 @@ def first_release(cluster: c.Cluster, etcd: Etcd) -> None:
     node = Node(cluster, "single")
     state = json.loads(node.files()[EMBEDDED])
     node.refuses("--arbiter-import", "--etcd-endpoints", etcd.url)
-    assert node.run(*importing(etcd.url))["level"] < c.LEVEL
+    node.start(*importing(etcd.url))
+    assert samples.settle([node.process], [node.admin])[1]["level"] == 3
     check_keys(etcd, state)
+    samples.upgrade_nodes([node.process], [node.admin], kills=False)
     _, address = start_gateway(node)
     samples.check(address, expected)
-    node.ctl("upgrade")
     assert json.loads(etcd.keys()["config"])["protocolVersion"] == c.LEVEL
     node.run("--etcd-endpoints", etcd.url)  # a ready node may not have executed its last epochs yet
     wait_until(lambda: http.request(node.admin, "/v1/status").json()["level"] == c.LEVEL, 120, "the upgrade survives a restart",

@@ -1,12 +1,11 @@
-"""A cluster goes on to the next level under load. Before, a node may go back to the released program, and the level is not raised while
-one runs it. After, that program is refused, in words that name both versions, and has touched nothing. A node with an empty disk joins.
+"""A cluster takes the step to the next level under load. Before, a node may return to the released program, and the level is not raised
+while one runs it. After, that program refuses to start, names both versions, and has touched nothing. A node with an empty disk joins.
 
     level.py [--durability disk|memory]"""
 import argparse
 import base64
 import hashlib
 import json
-import re
 import shutil
 
 from lib import cluster as c
@@ -59,8 +58,8 @@ def forgotten(cluster, old):
         assert node.stop() == 0, node.tail()
     now = config(cluster)
     assert now["protocolVersion"] == c.LEVEL and now["foundedVersion"] == 3, now
-    cluster.etcd.put("/maroon/test/config", json.dumps({**now, "protocolVersion": 3}))
-    refused(cluster, 2, old, "store has another format version than this program (2)")
+    cluster.etcd.put("/maroon/test/config", json.dumps({**now, "protocolVersion": released.LEVEL}))
+    refused(cluster, 2, old, f"store has another format version than this program ({released.LEVEL})")
     for index in range(3):
         begin(cluster, index, c.NODE)
     for index in range(3):
@@ -76,22 +75,20 @@ def levels(cluster):
 def next_level(cluster, old):
     cluster.node_programs = {index: old for index in range(3)}
     cluster.start(nodes=3, gateways=1, etcd=1, node_keys={"durability": arguments.durability, **c.CALM})
+    cluster.wait_level(0, released.LEVEL)
     load = cluster.start_load(0, count=0, seconds=3600, timeout=3600, connections=16)
     replace(cluster, 0, c.NODE)
     replace(cluster, 1, c.NODE)
-    missing = "runs a program that knows levels up to 3, not 4: start the newer program there first"
+    missing = f"runs a program that knows levels up to {released.LEVEL}, not {c.LEVEL}: start the newer program there first"
     said = cluster.try_ctl("upgrade")
-    assert said.returncode == 1 and "stays at level 3: node 2 at " in said.stderr and missing in said.stderr, said
-    assert "\nlevel 3; not yet 4: node 2 at " in cluster.try_ctl("status").stdout
+    assert said.returncode == 1 and f"stays at level {released.LEVEL}: node 2 at " in said.stderr and missing in said.stderr, said
+    assert f"\nlevel {released.LEVEL}; not yet {c.LEVEL}: node 2 at " in cluster.try_ctl("status").stdout
     replace(cluster, 0, old)  # the way back
     replace(cluster, 0, c.NODE)
     replace(cluster, 2, c.NODE)
-    said = cluster.try_ctl("set", "state-bytes", "256M")
-    assert said.returncode == 1 and "can be changed from cluster level 4 on" in said.stderr, said
 
     said = cluster.try_ctl("upgrade", "--check")
-    assert said.returncode == 0 and "there is no way back" in said.stdout and levels(cluster) == [3, 3, 3], said
-    assert '"From 0.1.0"' in said.stdout and "applies: the nodes have no identities" in said.stdout, said
+    assert said.returncode == 0 and "there is no way back" in said.stdout and levels(cluster) == [released.LEVEL] * 3, said
     said = cluster.try_ctl("upgrade")
     assert said.returncode == 0 and f"the cluster is now at level {c.LEVEL}" in said.stdout, said
     wait_until(lambda: levels(cluster) == [c.LEVEL] * 3, 60, "every node has executed the step")
@@ -100,15 +97,8 @@ def next_level(cluster, old):
     for flags in ((), ("--check",)):
         said = cluster.try_ctl("upgrade", *flags)
         assert said.returncode == 0 and said.stdout == f"the cluster is at level {c.LEVEL}, the newest that these nodes support\n", said
-    said = cluster.try_ctl("set", "state-bytes", "256M")  # what no earlier level could
-    assert (said.returncode, said.stdout) == (0, "state-bytes is 268435456 now\n"), said
-    said = cluster.try_ctl("set", "idempotency-keys", "2097152")
-    assert (said.returncode, said.stdout) == (0, "idempotency-keys is 2097152 now\n"), said
-    assert re.search(r"^state-bytes +268435456 +[1-9]\d* +maroonctl set$", cluster.try_ctl("settings").stdout, re.M)
-    said = cluster.try_ctl("set", "state-bytes", "1T")
-    assert said.returncode == 1 and re.search(r"may take \d+ MiB with .* has \d+ MiB for it", said.stderr), said
 
-    refused(cluster, 2, old, f"what=protocol_version ours=3 cluster={c.LEVEL}")
+    refused(cluster, 2, old, f"what=protocol_version ours={released.LEVEL} cluster={c.LEVEL}")
     shutil.rmtree(cluster.workdir / "n2.data")  # a node with an empty disk
     replace(cluster, 2, c.NODE)
     cluster.wait_level(2, c.LEVEL, 60)  # n2 is of the cluster's level
@@ -134,12 +124,12 @@ def founded(cluster):
 
 
 def founded_mixed(cluster, old):
-    """A node of the first release among them: the cluster stays at its level until all are of this build, and an operator says so."""
+    """A node of the previous release among them: the cluster stays at its level until all are of this build, and an operator says so."""
     cluster.node_programs = {2: old}
     cluster.start(nodes=3, gateways=1, etcd=1, node_keys={"durability": arguments.durability, **c.CALM})
     assert cluster.bank("Deposit", {"account": "1", "amount": "5"}).json() == {"balance": "5"}
-    assert [cluster.status(index)["level"] for index in range(2)] == [3, 3]
     cluster.wait_equal()
+    assert levels(cluster) == [released.LEVEL] * 3
     replace(cluster, 2, c.NODE)
     said = cluster.try_ctl("upgrade")
     assert said.returncode == 0 and f"the cluster is now at level {c.LEVEL}" in said.stdout, said
@@ -148,7 +138,7 @@ def founded_mixed(cluster, old):
 
 
 if __name__ == "__main__":
-    old_node, _ = released.programs("0744753")
+    old_node, _ = released.programs()
     scenario.main(lambda cluster: next_level(cluster, old_node), programs=(c.NODE, c.GATEWAY, c.CTL, c.LOAD))
     scenario.main(founded, programs=(c.NODE, c.GATEWAY))
     scenario.main(lambda cluster: founded_mixed(cluster, old_node), programs=(c.NODE, c.GATEWAY, c.CTL))

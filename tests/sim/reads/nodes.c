@@ -46,7 +46,7 @@ void node_receive(struct node *node, const struct wire_frame *frame) {
         take_pull(node, frame);
         return;
     }
-    struct read *read = read_table_open(&node->table, world.now_us, 0, frame, true);
+    struct read *read = read_table_open(&node->table, world.now_us, 0, frame);
     if (read)
         node->queue[node->end++ % READ_TABLE_READS] = read;
 }

@@ -117,6 +117,7 @@ static void an_encrypted_session_never_returns_to_plaintext(void **state) {
         start_pair(a, b);
         struct wire_hello hello = {.session = a->config.session,
                                    .role = a->config.role,
+                                   .newest = WIRE_PACKET_VERSION_NEWEST,
                                    .stage = a->config.stage,
                                    .process_token = a->config.process_token,
                                    .configuration_id = b->config.configuration_id};
@@ -140,6 +141,7 @@ static void a_late_or_forged_plaintext_hello_is_corrected(void **state) {
     start_pair(a, b);
     struct wire_hello hello = {.session = 5,
                                .role = WIRE_ROLE_NODE,
+                               .newest = WIRE_PACKET_VERSION_NEWEST,
                                .stage = WIRE_STAGE_FETCH,
                                .incarnation = 99,
                                .configuration_id = b->config.configuration_id};
@@ -157,6 +159,7 @@ static void a_gateway_forgets_the_index_that_a_replayed_hello_gave_a_node(void *
     side_start(b);
     struct wire_hello hello = {.session = 5,
                                .role = WIRE_ROLE_NODE,
+                               .newest = WIRE_PACKET_VERSION_NEWEST,
                                .index = (uint8_t)(b->config.index + 1),
                                .configuration_id = b->config.configuration_id};
     peer_of(a, b)->index = NET_INDEX_UNKNOWN; /* as in a real gateway */

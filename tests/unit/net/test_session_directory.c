@@ -51,7 +51,6 @@ static void restart_at(struct side *side, struct net_address address) {
 
 static struct side *seeded_gateway(struct net_address seed) {
     struct side *gateway = add_gateway(mode);
-    gateway->config.follows_members = true;
     start_alone(gateway);
     assert_non_null(net_session_add_node(gateway->table, NET_INDEX_UNKNOWN, seed));
     return gateway;
@@ -162,7 +161,6 @@ static void test_a_gateway_outlives_its_seed_and_returns_to_it(void **state) {
     side_start(seed);
     side_start(other);
     assert_connects(gateway, seed);
-    assert_true(peer_of(seed, gateway)->follows_members);
     publish(0);
     assert_connects(gateway, other);
 

@@ -1,6 +1,5 @@
-/* Which version, and how long packets, two peers speak: new builds with each other, with older ones,
- * over links and paths of different sizes. Tables exchange packets by hand; an older build is one
- * whose HELLOs do not name a version. */
+/* Which version, and how long packets, two peers speak over links and paths of different sizes. Tables
+ * exchange packets by hand; an older build is one whose HELLOs have no version and no flags. */
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -21,15 +20,14 @@ struct side {
     struct net_sessions *table;
     struct net_peer *peer; /* the other one */
     struct net_address address;
-    bool older; /* what it says of its newest version is taken out on the way */
+    bool older; /* its HELLOs are changed on the way */
 };
 
 struct pair {
     struct side a, b;
     uint32_t path_bytes; /* longer packets are lost */
     uint64_t now_us;
-    bool refuses;              /* a may, what b sends */
-    uint32_t longest_to_older; /* of all packets */
+    bool refuses; /* a may, what b sends */
 };
 
 static struct side side(uint8_t role, uint8_t number, uint32_t payload_bytes) {
@@ -68,7 +66,6 @@ static void gone(struct pair *p) {
     free(p->b.table);
 }
 
-/* As a build would send it whose HELLO has 0 in that place. */
 static void make_older(uint8_t *packet, uint32_t length) {
     struct wire_packet_header header;
     struct wire_frame_header frame;
@@ -76,6 +73,7 @@ static void make_older(uint8_t *packet, uint32_t length) {
     memcpy(&frame, packet + sizeof header, sizeof frame);
     if (header.session || frame.kind != WIRE_HELLO)
         return;
+    packet[sizeof header + offsetof(struct wire_frame_header, flags)] &= WIRE_HELLO_WANT_REPLY;
     packet[sizeof header + sizeof frame + offsetof(struct wire_hello, newest)] = 0;
     struct wire_writer writer = {packet, length, length, sizeof header};
     assert_int_equal(wire_writer_end(&writer, header.packet_number, 0), length);
@@ -84,10 +82,8 @@ static void make_older(uint8_t *packet, uint32_t length) {
 static void carry(struct pair *p, struct side *from, struct side *to, uint8_t *packet,
                   uint32_t length) {
     struct net_received received;
-    if (from->older || to->older) /* nor does it look at that */
+    if (from->older)
         make_older(packet, length);
-    if (to->older && length > p->longest_to_older)
-        p->longest_to_older = length;
     if (length > p->path_bytes)
         return;
     enum wire_drop drop =
@@ -136,55 +132,15 @@ static void two_new_ones_speak_the_newest(void **state) {
     gone(&p);
 }
 
-/* Also over links that take more: nothing reaches it that its own build would not send. */
-static void an_older_one_is_spoken_to_as_before(void **state) {
+static void older_nodes_and_gateways_are_refused(void **state) {
     (void)state;
     const uint8_t roles[] = {WIRE_ROLE_NODE, WIRE_ROLE_GATEWAY};
-    for (int i = 0; i < 4; i++) {
-        struct pair p = pair(roles[i & 1], JUMBO_BYTES, JUMBO_BYTES);
-        struct side *older = i & 2 ? &p.a : &p.b, *other = i & 2 ? &p.b : &p.a;
-        older->older = true;
-        run(&p, 30000000);
-        assert_int_equal(other->peer->version, WIRE_PACKET_VERSION_FIRST);
-        assert_int_equal(other->peer->packet_bytes, WIRE_PACKET_SENT_BYTES);
-        assert_in_range(p.longest_to_older, 1, WIRE_PACKET_MAX_BYTES);
-        gone(&p);
-    }
-}
-
-/* Its place in the table is taken by a newer build, and by an older one again. */
-static void a_version_goes_with_its_process(void **state) {
-    (void)state;
-    struct pair p = pair(WIRE_ROLE_NODE, 0, 0);
-    for (uint32_t life = 0; life < 3; life++) {
-        p.b.older = life != 1;
+    for (int i = 0; i < 2; i++) {
+        struct pair p = pair(roles[i], 0, 0);
+        p.b.older = p.refuses = true;
         run(&p, 3000000);
-        assert_int_equal(p.a.peer->version,
-                         p.b.older ? WIRE_PACKET_VERSION_FIRST : WIRE_PACKET_VERSION_NEWEST);
-        free(p.b.table);
-        p.b = side(WIRE_ROLE_NODE, 1, 0);
-        p.b.peer = net_session_add_node(p.b.table, 0, p.a.address);
-        net_session_set_configuration(p.a.table, 77); /* as if it had another session */
-    }
-    gone(&p);
-}
-
-/* Both known before, and coming again. */
-static void a_cluster_leaves_older_nodes_behind(void **state) {
-    (void)state;
-    const uint8_t roles[] = {WIRE_ROLE_NODE, WIRE_ROLE_GATEWAY};
-    for (int i = 0; i < 4; i++) {
-        struct pair p = pair(roles[i & 1], 0, 0);
-        p.b.older = i & 2;
-        run(&p, 1000000);
-        assert_int_equal(p.a.peer->session, 101);
-        p.refuses = p.b.older && roles[i & 1] == WIRE_ROLE_NODE;
-        net_session_leave_first(p.a.table);
-        run(&p, 3000000);
-        assert_int_equal(p.a.peer->session, p.refuses ? 0 : 101);
-        const struct net_session_refusal *last = net_session_last_refusal(p.a.table);
-        assert_int_equal(last->drop, p.refuses ? WIRE_DROP_VERSION : WIRE_DROP_NONE);
-        assert_int_equal(last->hello.configuration_id, p.refuses ? WIRE_PACKET_VERSION_FIRST : 0);
+        assert_true(p.a.peer == NULL || p.a.peer->session == 0);
+        assert_int_equal(net_session_last_refusal(p.a.table)->drop, WIRE_DROP_VERSION);
         gone(&p);
     }
 }
@@ -268,9 +224,7 @@ static void no_gateway_makes_packets_too_short(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(two_new_ones_speak_the_newest),
-        cmocka_unit_test(an_older_one_is_spoken_to_as_before),
-        cmocka_unit_test(a_version_goes_with_its_process),
-        cmocka_unit_test(a_cluster_leaves_older_nodes_behind),
+        cmocka_unit_test(older_nodes_and_gateways_are_refused),
         cmocka_unit_test(the_smaller_link_decides),
         cmocka_unit_test(a_path_may_take_less_than_both_links),
         cmocka_unit_test(a_pause_does_not_suspend_long_packets),

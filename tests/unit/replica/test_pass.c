@@ -260,7 +260,7 @@ static void gateways_may_fold_from_level_7_on(void **state) {
         body(&w, 0, REPLICA_NODE_NONE, OWNER, false);
         for (int i = 0; i < 15; i++)
             acknowledge(&w, NEXT_SEQ), follower_run(&w.node, MS);
-        assert_int_equal(w.vector_flags, level == 7 ? WIRE_VECTOR_FOLDS : 0);
+        assert_int_equal(w.vector_flags & WIRE_VECTOR_FOLDS, level == 7 ? WIRE_VECTOR_FOLDS : 0);
         follower_close(&w.node);
     }
 }

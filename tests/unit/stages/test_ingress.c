@@ -46,7 +46,7 @@ static void send_hello(uint32_t node_session, uint64_t range) {
                                      .process_token = OWNER,
                                      .configuration_id = CONFIGURATION,
                                      .ranges = {range, WIRE_RANGE_NONE}};
-    send_frame(WIRE_HELLO, WIRE_HELLO_WANT_REPLY, &hello, sizeof hello);
+    send_frame(WIRE_HELLO, WIRE_HELLO_WANT_REPLY | WIRE_HELLO_LEVEL_10, &hello, sizeof hello);
 }
 
 static void count_frames(const struct net_packet *packet, struct received *received) {

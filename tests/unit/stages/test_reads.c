@@ -165,7 +165,7 @@ static void end(struct stage *s) {
 static struct read *add(struct stage *s, uint8_t flags, uint64_t from_seq) {
     const struct wire_read head = {.from_seq = from_seq};
     const struct wire_frame frame = {WIRE_READ, flags, sizeof head, (const uint8_t *)&head};
-    struct read *read = read_table_open(&s->ingress[0].read_table, clock_ns / US, 0, &frame, true);
+    struct read *read = read_table_open(&s->ingress[0].read_table, clock_ns / US, 0, &frame);
     assert_true(read && queue_put(&s->ingress[0].reads, (const void *)&read));
     return read;
 }
