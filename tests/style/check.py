@@ -15,6 +15,11 @@ LAYERS = layout.listed(ROOT, "layers")
 COMPONENTS = dict(layout.listed(ROOT, "components"))
 LINES_MAX = 900
 
+UPGRADE_PAGES = ("upgrade.md", "open-old-data.md")
+# What no other page for users may name.
+HISTORY = re.compile(r"\b(levels?|ABI|semantics) \d|maroon\.(semantics|abi)|\b(release|from|before|since|of) 0\.\d+\.\d|"
+                     r"\b(older|earlier) (release|gateway|node|program)", re.I)
+
 # The layers of runtime/, lowest first. "" stands for the files directly in runtime/. See engine/runtime/README.md.
 RUNTIME_LAYERS = ("state", "tables", "watch", "deploy", "exec", "tasks", "", "snapshot")
 # Files that belong to another layer than their folder, which limits what they may include and call.
@@ -205,6 +210,18 @@ def check_links():
                 yield f"{path.relative_to(ROOT)}: links to {target}{'#' * bool(anchor)}{anchor}, which is not there"
 
 
+def check_manual():
+    """Users' pages describe only the current release. They may link to the pages on upgrades."""
+    pages = [ROOT / "README.md", *(page for folder in ("docs", "examples", "sdk", "deploy") for page in (ROOT / folder).rglob("*.md"))]
+    for page in sorted(pages):
+        if page.name in UPGRADE_PAGES or page.is_relative_to(ROOT / "docs/internals") or "node_modules" in page.parts:
+            continue
+        for number, line in enumerate(page.read_text().splitlines(), 1):
+            line = re.sub(r"\[([^]]*)\]\(([^)#]*)[^)]*\)", lambda link: "" if link[2].endswith(UPGRADE_PAGES) else link[1], line)
+            if found := HISTORY.search(line):
+                yield f"{page.relative_to(ROOT)}:{number}: {found[0]!r}: describe the current release; move the rest to CHANGELOG.md"
+
+
 def check_format(paths):
     """Complaints of clang-format, one a file; None when CI's version is not installed. Files that passed before are skipped."""
     program = llvm.find("clang-format")
@@ -227,7 +244,7 @@ def check_format(paths):
 
 
 def main():
-    complaints = list(check_rooms()) + list(check_exempt()) + list(check_operations()) + list(check_links())
+    complaints = list(check_rooms()) + list(check_exempt()) + list(check_operations()) + list(check_links()) + list(check_manual())
     code, texts = [], {path.name: path.read_text() for path in (ROOT / "docs").rglob("*.md")}
     for path in files():
         if path.suffix not in (".c", ".h", ".def", ".py", ".sh", ".md") and path.name != "meson.build":
