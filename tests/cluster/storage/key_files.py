@@ -264,6 +264,7 @@ def upgrade(cluster):
     samples.upgrade(cluster)
     client = Client(cluster.add_gateway())
     client.results = {key: body.encode("latin-1") for key, body in samples.expected(cluster).items()}
+    assert cluster.total() == 850  # before a retry could deposit again
     with concurrent.futures.ThreadPoolExecutor(1) as pool:
         retries = pool.submit(client.retry)
         cluster.restart(0, 1)

@@ -20,8 +20,8 @@ def keys(guarded):
                                  {**bearer(name), "Idempotency-Key": key})
         return int(answer.expect(200).json()["balance"])
 
-    assert deposit("ann", "before") == 1
     assert [deposit(name, "after") for name in ("ann", "bob", "ann")] == [2, 3, 2]
+    assert deposit("ann", "before") == 1
 
 
 def rules(solo, guarded):

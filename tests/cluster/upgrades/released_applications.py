@@ -34,8 +34,8 @@ def run(cluster):
     for times in (2, 3):
         for service in ("tally.v1.Tally", "counter.v1.Counter", "score.v1.Score"):
             for row in ROWS:
-                assert add(cluster, service, row, f"{service}-{row}") == row, "a retry gets the stored result"
                 assert add(cluster, service, row, f"{service}-{row}-{times}") == times * row
+                assert add(cluster, service, row, f"{service}-{row}") == row, "a retry gets the stored result"
         cluster.wait_equal()
         cluster.restart()
 
