@@ -7,6 +7,7 @@ import collections
 import concurrent.futures
 import os
 import random
+import re
 
 import programs
 from live import SOURCES, Live
@@ -24,7 +25,16 @@ parser.add_argument("language", choices=SOURCES)
 parser.add_argument("--programs", type=int, default=60)
 parser.add_argument("--first", type=int, default=1, help="the seed of the first program")
 OPTIONS = parser.parse_args()
-PROGRAMS = [programs.generate(random.Random(OPTIONS.first + number), programs.steady) for number in range(OPTIONS.programs)]
+
+
+def generate(seed):
+    """Replaces each trap by an error, because a bug would pause the call."""
+    program = programs.generate(random.Random(seed), programs.steady)
+    program.ops[:] = [op._replace(a=0) if op.kind == programs.Kind.FAIL else op for op in program.ops]
+    return program
+
+
+PROGRAMS = [generate(OPTIONS.first + number) for number in range(OPTIONS.programs)]
 
 
 def in_app_test(live):
@@ -32,7 +42,8 @@ def in_app_test(live):
     plans.write_text("".join(" ".join(f"{op.kind:d},{op.a},{op.b}" for op in program.ops) + "\n" for program in PROGRAMS))
     os.environ.update(PLANS=str(plans), REPORT=str(report))
     live.ctl("app", "test", "plays")
-    return [line.strip() for line in report.read_text().splitlines()]
+    # A gateway reports the unhandled error of an external service as `internal`.
+    return [re.sub(r"^(result \d+) \d+ declined", r"\1 13 declined", line.strip()) for line in report.read_text().splitlines()]
 
 
 def in_cluster(live, request_count):

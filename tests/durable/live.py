@@ -27,7 +27,7 @@ class Live(Solo):
         self.provider = Provider(keep_alive=False)
         outside = cluster.workdir / "outside.conf"
         outside.write_text(f"[plays.v1.Provider]\nurl = http://127.0.0.1:{self.provider.server_port}\nprotocol = rest\n")
-        super().__init__(cluster, free_port(), *node_flags, gateway_flags=("--outside-file", outside))
+        super().__init__(cluster, free_port(), *node_flags, gateway_flags=("--outside-file", outside, "--auth-dev-tokens", "on"))
         self.ctl("app", "new", "plays", "--lang", language)
         for name in ("plays.proto", *SOURCES[language]):
             shutil.copy(HERE / "plays" / name, self.workdir / "plays" / name)

@@ -3,7 +3,7 @@ strings of every size up to the limit survive kill -9 of all nodes, the catch-up
 import json
 
 from lib import cluster as c
-from lib import http, scenario
+from lib import details, http, scenario
 from lib.process import wait_until
 from lib.sweep import PATIENCE_S, Sweep
 
@@ -42,6 +42,9 @@ class Pages(Sweep):
     def change(self, method, message):
         self.call(method, message, f"change-{next(self.gates)}")
 
+    def error(self, method, message):
+        return details.call(self.cluster, self.service, method, message).json()["message"]
+
     def rows(self):
         lines = self.cluster.ctl("app", "rows", "pages").splitlines()
         return {row["id"]: row for row in (json.loads(line.removeprefix("pages/Page ")) for line in lines)}
@@ -69,7 +72,7 @@ def versions(pages):
 
     pages.deploy("unbounded", "later")
     wait_until(lambda: "lines" not in pages.get(1), PATIENCE_S, "the gateway has the bounded version")
-    assert "has more in text than this version" in pages.answer("Get", {"id": 2}).json()["message"]
+    assert "has more in text than this version" in pages.error("Get", {"id": 2})
     assert pages.rows()[2]["text"] == "t" * 101
 
     pages.deploy()
@@ -82,8 +85,8 @@ def versions(pages):
 def sizes(pages):
     for number, length in enumerate(SIZES, FIRST_ID):
         pages.change("Fill", {"id": number, "lengthBytes": length, "count": 1})
-    assert f"the limit is {MIB} bytes" in pages.answer("Fill", {"id": 1, "lengthBytes": MIB + 1, "count": 1}).json()["message"]
-    assert "stores too much at once" in pages.answer("Fill", {"id": 1, "lengthBytes": MIB, "count": 18}).json()["message"]
+    assert f"the limit is {MIB} bytes" in pages.error("Fill", {"id": 1, "lengthBytes": MIB + 1, "count": 1})
+    assert "stores too much at once" in pages.error("Fill", {"id": 1, "lengthBytes": MIB, "count": 18})
     pages.change("Fill", {"id": 1, "lengthBytes": MIB, "count": 4})
     expected = {**dict.fromkeys(range(1, 5), MIB), **dict(enumerate(SIZES, FIRST_ID))}
     for event in (pages.restart, pages.catch_up, pages.restore):

@@ -22,7 +22,7 @@ def call(cluster, method, message):
 
 def long_call(cluster, method, ms):
     answer = call(cluster, method, {"ms": ms})
-    assert "units of work" in answer.json()["message"] if WASM else answer.status == 200, answer
+    assert "exceeds a limit" in answer.json()["message"] if WASM else answer.status == 200, answer
     return answer
 
 

@@ -6,7 +6,7 @@ import contextlib
 import socket
 
 from lib import cluster as c
-from lib import http, scenario, sse
+from lib import details, http, scenario, sse
 from lib.payloads import varint
 from lib.process import wait_until
 from lib.reads import is_read
@@ -37,7 +37,7 @@ def sizes(cluster):
     for total in (65536, 65537, WINDOW - 1, WINDOW, WINDOW + 1, WINDOW + PIECE, 2 * WINDOW + 1, MIB):
         wait_for_reads(cluster, total - HEAD)
     assert not is_read(make(cluster, MIB - HEAD, {"maroon-read": "latest"}))
-    too_large = call(cluster, "Make", {"length": MIB + 8192})
+    too_large = details.call(cluster, SERVICE, "Make", {"length": MIB + 8192})
     assert too_large.status == 422 and "the response is too large" in too_large.json()["message"], too_large
 
 

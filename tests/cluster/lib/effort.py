@@ -2,7 +2,7 @@
 import re
 
 from . import cluster as c
-from . import http, maroonctl
+from . import details, maroonctl
 
 M = 1_000_000
 SERVICE = "effort.v1.Effort"
@@ -12,7 +12,7 @@ LIMITS = {"Plain": 100, "Raised": 150, "Read": 150, "Steps": 150}  # in millions
 
 def call(cluster, method, count):
     """Returns None, or the message of the limit error."""
-    answer = http.call_until(http.has_result, cluster.gateway_addresses[0], SERVICE, method, {"count": count}, {"maroon-read": "latest"})
+    answer = details.call(cluster, SERVICE, method, {"count": count}, {"maroon-read": "latest"})
     assert answer.status in (200, 422), answer
     return answer.json().get("message")
 

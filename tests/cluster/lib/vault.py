@@ -32,7 +32,7 @@ def build(solo, name, rule, read_only=False):
 def build_legacy(solo, rule):
     """Returns a module of ABI 1, as from a plug-in that passed unknown options on."""
     folder = apps.drop_semantics(shutil.copytree(write(solo, rule), solo.workdir / "legacy"))
-    solo.ctl("app", "build", folder)
+    assert "has access rules but uses ABI 1" in solo.ctl("app", "build", folder, check=False).stderr  # the file remains
     return folder / "vault.wasm"
 
 

@@ -321,17 +321,14 @@ def probe(work):
     folder = work / "probe"
     (folder / "probe.proto").write_text(PROTO)
     (folder / "probe.c").write_text(SOURCE)
-    # In the module, the work limit stops a call that writes this much first.
-    (folder / "probe_test.c").write_text(TESTS.replace('changes too much at once: the limit is 16777216 ", 57',
-                                                       'takes too long: the limit is 2000000 ", 46'))
+    (folder / "probe_test.c").write_text(TESTS)
     right = "ok      time_moves_as_told\nok      what_is_too_much_is_undone\nok      tables_are_empty_again\n"
     assert app_test(folder, 0) == (right + "3 of 3 tests passed\n", "")
-    (folder / "probe_test.c").write_text(TESTS)
     assert app_test(folder, 0, "--native") == (right + "3 of 3 tests passed\n", "")
     wrong = folder / "probe_wrong_test.c"
     wrong.write_text("\n".join(TESTS.splitlines()[:6]) + "\n" + WRONG)
     shown = app_test(folder, 1, "--native")[0]
-    assert shown == right + FAILURES, shown
+    assert "".join(line for line in shown.splitlines(True) if not line.startswith("  ")) == right + FAILURES, shown  # without the log
     wrong.write_text('#include "probe.h"\n#include <maroon/test.h>\nMRN_TEST(types) {\n    struct probe_row row;\n'
                      "    mrn_call(probe_time, &row, &row);\n}\n")
     shown, errors = app_test(folder, 1)

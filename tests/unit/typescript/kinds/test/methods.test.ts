@@ -9,6 +9,9 @@ async function open(t: TestContext) {
   return { ...app, run: (name: string, argument?: JsonValue) => app.kinds.run({ name, argument }) };
 }
 
+/** For a bug after the first step. */
+const paused = (pattern: string) => ({ message: new RegExp(`^call \\d+ of \\S+ is paused: ${pattern}`) });
+
 /** The location of a line of src/errors.ts, as a regular expression. */
 function at(marker: string): string {
   const line = readFileSync("src/errors.ts", "utf8")
@@ -40,8 +43,8 @@ test("exceptions have their lines", async (t) => {
   await assert.rejects(run("longMessage"), internal(`^Error: €{100}.*\\.\\.\\.${at("long")}`));
   await assert.rejects(run("saveMalformed", "flag"), internal(`^TypeError: Everything.scalars.flag: .*${at("save")}`));
   assert.equal(await run("catchMalformed"), "Signal.name: expected a string, got 1");
-  await assert.rejects(kinds.wait({ name: "afterWait" }), internal(`^RangeError: late${at("late")}`));
-  await assert.rejects(kinds.wait({ name: "timerThrows" }), internal(`^Error: in a timer${at("timer")}`));
+  await assert.rejects(kinds.wait({ name: "afterWait" }), paused(`RangeError: late${at("late")}`));
+  await assert.rejects(kinds.wait({ name: "timerThrows" }), paused(`Error: in a timer${at("timer")}`));
 });
 
 test("errors name the function and the cause", async (t) => {
@@ -58,7 +61,7 @@ test("errors name the function and the cause", async (t) => {
 test("promises that nothing handles or settles", async (t) => {
   const { kinds } = await open(t);
   await assert.rejects(kinds.wait({ name: "unhandled" }), internal(`^unhandled rejection: Failure: nobody listens${at("unhandled")}`));
-  await assert.rejects(kinds.wait({ name: "neverSettles" }), internal("kinds.wait awaits a promise that can never settle"));
+  await assert.rejects(kinds.wait({ name: "neverSettles" }), paused("TypeError: kinds.wait awaits a promise that can never settle"));
   assert.equal(await kinds.wait({ name: "handledLater" }), "caught");
 });
 

@@ -124,7 +124,7 @@ test("a failed call may get its handler in a later step", async (t) => {
   await assert.rejects(wait("failEarly", true), { code: Code.Unavailable, message: "job 1 failed" });
   await sandbox.log();
   assert.equal(await wait("failEarly", false), false);
-  assert.equal((await sandbox.log()).match(/never received: Failure: job \d failed/g)?.length, 2);
+  assert.equal((await sandbox.log()).match(/never received: .*job \d failed/g)?.length, 2);
 });
 
 test("Promise.all of repeated, settled and plain values", async (t) => {
@@ -136,13 +136,11 @@ test("Promise.all of repeated, settled and plain values", async (t) => {
   assert.deepEqual(await wait("combine"), [[2, 7, 2], [], [1, 2], outcomes]);
 });
 
-test("a row that became stale during a wait ends the call with its line", async (t) => {
-  const { wait } = await open(t);
+test("a row that became stale during a wait pauses the call, and the log has the line", async (t) => {
+  const { wait, sandbox } = await open(t);
   assert.deepEqual([await wait("saveAfterWait", "other"), await wait("saveAfterWait", "other")], ["go", "go"]);
-  await assert.rejects(wait("saveAfterWait", "go"), {
-    code: Code.Aborted,
-    message: /signalsTable.save: the row was changed after it was read.*\n {4}at saveAfterWait \(src\/waits\.ts:/,
-  });
+  await assert.rejects(wait("saveAfterWait", "go"), /is paused: .* the row was changed after this copy was read/);
+  assert.match(await sandbox.log(), /signalsTable.save: the row was changed after it was read[^]*at saveAfterWait \(src\/waits\.ts:/);
 });
 
 test("an agent sends its whole conversation for 200 turns", async (t) => {
