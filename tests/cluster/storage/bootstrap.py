@@ -159,7 +159,7 @@ def away_for_a_while(cluster, arguments):
     cluster.wait_equal(60)
     boot = cluster.status(victim)["bootstrap"]
     assert int(boot["fromStore"]) + int(boot["fromPeers"]) == 0, boot
-    print(f"away for {2 * LOG_EPOCHS} epochs, under load: {boot['stretches']} stretches of a peer's journal, no snapshot", flush=True)
+    print(f"away for {2 * LOG_EPOCHS} epochs, under load: {boot['logRanges']} log ranges of a peer's journal, no snapshot", flush=True)
 
 
 def bootstrapped_by_hand(cluster, store):
