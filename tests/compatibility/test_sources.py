@@ -20,8 +20,10 @@ TEMPLATE = "counter"
 EXAMPLES = {"c": "examples", "ts": "examples/typescript", "rust": "examples/rust"}
 FIXTURES = {"ts": "tests/unit/typescript", "rust": "tests/unit/rust"}
 # These find the tests that passed and those that failed: in the output of `app test`, in its TAP file, or in that of unittest.
+# The latter quotes the output of a failed `app test`, so that an exception for a script does not hide its other failures.
 RESULTS = {"c": (r"^ok +(\w+)", r"^FAILED +(\w+)"), "rust": (r"^test (\S+) \.\.\. ok", r"^    (\w+::[\w:]+)$"),
-           "ts": (r"^ *ok \d+ - (.*)", r"^ *not ok \d+ - (.*)"), "python": (r"^(\w+) .* \.\.\. ok$", r"^(?:FAIL|ERROR): (\w+)")}
+           "ts": (r"^ *ok \d+ - (.*)", r"^ *not ok \d+ - (.*)"),
+           "python": (r"^(\w+) .* \.\.\. ok$", r"^(?:FAIL:|ERROR:|FAILED) +(\w+)")}
 
 
 class Release:
