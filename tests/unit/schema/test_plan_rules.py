@@ -111,7 +111,7 @@ class Rules(unittest.TestCase):
             self.check(0, "keep working", acting(3), changed, acting(number=3, **change), levels=[9])
             self.check(WORKERS, f"! {line} .*run this version's worker", acting(), changed, acting(), levels=[9])
             self.check(WAITING, f"! {line} .*3 calls", changed, acting(3), changed, levels=[9])
-        self.check(WAITING, "now an action", wide(3), acting(), levels=[9])
+        self.check(WAITING | WARNS, "now an action", wide(3), acting(), levels=[9])
         self.check(WAITING, "! Part - a", acting(3), acting(number=2, part="uint32 a = 1; bool b = 2;"),
                    acting(number=3, part="bool b = 2;"), levels=[9])
         self.check(WORKERS, "! Receipt - paid", acting(receipt="bool paid = 1;"), acting(number=2), acting(receipt="bool paid = 1;"),
