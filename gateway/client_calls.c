@@ -172,7 +172,7 @@ int gateway_call_set_caller(struct call *call, const struct mrn_gateway_caller *
 int gateway_call_enqueue_as(struct mrn_gateway *g, const struct mrn_gateway_caller *caller,
                             struct call *call) {
     int error =
-        gateway_is_cluster_old(g) ? MRN_ERR_NO_CALLERS : gateway_call_set_caller(call, caller);
+        gateway_is_cluster_old(g) ? MRN_ERR_OLD_CLUSTER : gateway_call_set_caller(call, caller);
     if (!error) {
         pthread_mutex_lock(&g->mutex);
         bool full = !call->system && g->incoming.count + g->waiting_count >= QUEUE_MAX;

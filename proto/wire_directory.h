@@ -9,8 +9,9 @@
 
 #define WIRE_ZONE_BYTES 32 /* with the terminating zero */
 
-#define WIRE_HELLO_FOLLOWS_MEMBERS 4 /* flag of a gateway's HELLO: it understands DIRECTORY */
-#define WIRE_HELLO_LEVEL_10 8        /* the same: it follows the rules of level 10 */
+/* Flags of every gateway's HELLO. Nodes of 0.5.0 need both, and later ones refuse a gateway without the second. */
+#define WIRE_HELLO_FOLLOWS_MEMBERS 4
+#define WIRE_HELLO_LEVEL_10 8
 
 #pragma pack(push, 1)
 

@@ -84,10 +84,6 @@ void admin_stop(struct admin *admin);
  */
 void admin_close(struct admin *admin);
 
-/* Whether the cluster can step to `level`: all nodes know it, and the state has room for it. */
-bool admin_upgradable(const struct admin_setup *setup, uint32_t level,
-                      char ret_why[ARBITER_WHY_BYTES]);
-
 /* An epoch was published: answers who waits for it. */
 void admin_published(struct admin *admin);
 

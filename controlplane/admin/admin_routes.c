@@ -275,7 +275,7 @@ static enum MHD_Result upgrade(struct admin *admin, struct admin_request *reques
                  facts.level);
         return admin_reply_message(request->connection, MHD_HTTP_OK, why);
     }
-    if (!admin_upgradable(&admin->setup, facts.level + 1, why))
+    if (!arbiter_all_know(admin->setup.arbiter, facts.level + 1, why))
         return admin_reply_message(request->connection, MHD_HTTP_CONFLICT, why);
     mrn_log_warning("upgrade_asked", "level=%" PRIu32, facts.level + 1);
     arbiter_fence(admin->setup.arbiter, facts.level + 1, false);

@@ -187,15 +187,11 @@ static json_t *notes_json(const struct admin_setup *setup) {
     return array;
 }
 
-bool admin_upgradable(const struct admin_setup *setup, uint32_t level,
-                      char ret_why[ARBITER_WHY_BYTES]) {
-    return arbiter_all_know(setup->arbiter, level, ret_why);
-}
-
 /* `notUpgradable`: why the cluster cannot go on to the next level that this program knows. */
 static void levels(json_t *root, const struct admin_setup *setup, uint32_t level) {
     char why[ARBITER_WHY_BYTES];
-    bool waits = level && level < wire_level_newest && !admin_upgradable(setup, level + 1, why);
+    bool waits =
+        level && level < wire_level_newest && !arbiter_all_know(setup->arbiter, level + 1, why);
     set(root, "level", json_integer(level));
     set(root, "newestLevel", json_integer(wire_level_newest));
     set(root, "notUpgradable", waits ? admin_text(why) : json_null());

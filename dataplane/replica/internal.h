@@ -468,8 +468,7 @@ struct replica {
     struct {
         uint64_t term, seq;
         struct wire_hash hash;
-        uint64_t forgiven_seq; /* by an operator */
-        uint64_t retry_at_ns;  /* while it is missing, of the next campaign */
+        uint64_t retry_at_ns; /* while it is missing, of the next campaign */
         bool is_missing;
     } published;
 
@@ -824,7 +823,6 @@ void replica_repair_append(struct replica *r, const uint8_t *bytes, uint32_t len
                            uint64_t last_term, uint64_t last_seq);
 bool replica_repair_may_campaign(const struct replica *r);
 void replica_repair_salvaged(struct replica *r, bool has_failed);
-void replica_repair_accept_loss(struct replica *r);
 /* What this node's promise says of its damage: returns its flags. */
 uint8_t replica_repair_promise(const struct replica *r, struct wire_damage *ret_bound);
 /* Whether the valid promises prove that nothing beyond the best log was committed. */

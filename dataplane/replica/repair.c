@@ -59,14 +59,6 @@ void replica_repair_recovered_frame(struct replica *r, const struct replica_even
     r->repair.goal_seq = recovered->last_seq;
 }
 
-void replica_repair_accept_loss(struct replica *r) {
-    r->published.forgiven_seq = r->published.seq;
-    r->published.seq = 0;
-    r->published.is_missing = false;
-    if (replica_damaged(r))
-        set_damage(r, (struct replica_damage){0});
-}
-
 /* ---- salvage ---- */
 
 /* With k = 1, the lost write may be the record that made other members voters, unless they have never
@@ -302,8 +294,7 @@ void replica_repair_stop_abandoned(struct replica *r) {
 /* A volume that was rolled back has lost its promises too. */
 void replica_repair_published(struct replica *r, uint64_t term, uint64_t seq,
                               const struct wire_hash *hash) {
-    if (!r->config.durable || (seq && seq == r->published.forgiven_seq) ||
-        MUTANT(published_ignored))
+    if (!r->config.durable || MUTANT(published_ignored))
         return;
     if (seq && seq <= r->commit_seq && term > replica_log_term(r, r->commit_seq)) {
         replica_repair_stop_abandoned(r);
@@ -314,7 +305,6 @@ void replica_repair_published(struct replica *r, uint64_t term, uint64_t seq,
     r->published.term = term;
     r->published.seq = seq;
     r->published.hash = *hash;
-    r->published.forgiven_seq = 0;
     r->published.is_missing = false; /* another node leads, or etcd has changed */
 }
 

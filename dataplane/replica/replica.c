@@ -335,7 +335,6 @@ void replica_step(struct replica *r, const struct replica_event *event,
         replica_repair_published(r, event->published.term, event->published.seq,
                                  &event->published.hash);
         break;
-    case REPLICA_EVENT_ACCEPT_LOSS: replica_repair_accept_loss(r); break;
     case REPLICA_EVENT_REPLAY_PROMISE:
         if (event->replay_promise.term >= r->promised_term) {
             r->promised_term = event->replay_promise.term;

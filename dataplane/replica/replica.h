@@ -186,7 +186,6 @@ enum replica_event_kind {
                             as BODY. Taken (facts: commit_seq) when it is the next one and fits */
     REPLICA_EVENT_SALVAGED,       /* the SALVAGE action has ended, whatever it brought */
     REPLICA_EVENT_PUBLISHED,      /* the newest epoch in the arbiter; seq 0: none */
-    REPLICA_EVENT_ACCEPT_LOSS,    /* operator: give up the damage, and the published epoch */
     REPLICA_EVENT_REPLAY_PROMISE, /* from the journal, in its order, before the first TICK */
     REPLICA_EVENT_REPLAY_EPOCH,
     REPLICA_EVENT_REPLAY_BODY,

@@ -155,7 +155,6 @@ static void take_down(struct stage *s, const struct mailbox_down *down) {
         event.published.seq = down->revision;
         event.published.hash = down->hash;
         break;
-    case MAILBOX_DOWN_ACCEPT_LOSS: event.kind = REPLICA_EVENT_ACCEPT_LOSS; break;
     case MAILBOX_DOWN_EPOCH_WANTED:
         stage_facts_epoch(s);
         s->gossip.epoch_filled = true;

@@ -119,7 +119,7 @@ static void make_read(struct call *call, const struct mrn_client_options *option
 static int fill(struct mrn_gateway *g, struct call *call, const struct mrn_client_request *request,
                 size_t length_bytes) {
     const struct mrn_client_options *options = &request->options;
-    const int error = gateway_is_cluster_old(g) ? MRN_ERR_NO_CALLERS
+    const int error = gateway_is_cluster_old(g) ? MRN_ERR_OLD_CLUSTER
                                                 : gateway_call_set_caller(call, options->caller);
     if (error)
         return error;

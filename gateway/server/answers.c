@@ -137,8 +137,8 @@ static void answer_error(struct request *r) {
                               "too many transactions are in flight; try again");
         r->reason = "OVERLOADED";
         break;
-    case MRN_ERR_NO_CALLERS:
-        server_refuse_for_now(r, MRN_CODE_UNAVAILABLE, mrn_error_text(MRN_ERR_NO_CALLERS));
+    case MRN_ERR_OLD_CLUSTER:
+        server_refuse_for_now(r, MRN_CODE_UNAVAILABLE, mrn_error_text(MRN_ERR_OLD_CLUSTER));
         break;
     case MRN_ERR_TOO_LARGE: server_refuse_too_large(r); break;
     case MRN_ERR_TIMEOUT:

@@ -267,7 +267,7 @@ void server_ready(struct request *r) {
         return;
     }
     if (gateway_is_cluster_old(r->server->gateway)) {
-        server_respond_text(r, 503, "text/plain", mrn_error_text(MRN_ERR_NO_CALLERS));
+        server_respond_text(r, 503, "text/plain", mrn_error_text(MRN_ERR_OLD_CLUSTER));
         return;
     }
     char conflict[GATEWAY_CAUSE_BYTES];

@@ -280,7 +280,6 @@ bool mailbox_down_is_repeated(enum mailbox_down_kind kind) {
     case MAILBOX_DOWN_LEARN:
     case MAILBOX_DOWN_SALVAGE:
     case MAILBOX_DOWN_PUBLISHED:
-    case MAILBOX_DOWN_ACCEPT_LOSS:
     case MAILBOX_DOWN_SNAPSHOT_RESTORE:
     case MAILBOX_DOWN_HANDOVER:
     case MAILBOX_DOWN_PREFERRED:

@@ -146,8 +146,6 @@ enum mailbox_down_kind {
     MAILBOX_DOWN_SALVAGE,
     /* the newest published epoch: seq `revision`, `term`, `hash` */
     MAILBOX_DOWN_PUBLISHED,
-    /* operator: give up what is missing */
-    MAILBOX_DOWN_ACCEPT_LOSS,
     /* load the snapshot at `path` */
     MAILBOX_DOWN_SNAPSHOT_RESTORE,
     /* operator: move leadership to one of `nodes`, or to any voter if that is 0 */
@@ -353,12 +351,10 @@ struct mailbox_histogram {
 #define MAILBOX_QUEUES_MAX 4
 /* A gateway that this node hears. */
 struct mailbox_gateway {
-    _Atomic uint64_t heard_ns;    /* CLOCK_MONOTONIC; 0: never */
-    _Atomic uint64_t address;     /* IPv4, 16 bits of port */
-    _Atomic uint64_t owner;       /* of its key ranges */
-    _Atomic uint64_t limits;      /* as wire_limits, transaction_bytes above; 0: it does not say */
-    _Atomic bool follows_members; /* WIRE_HELLO_FOLLOWS_MEMBERS */
-    _Atomic bool knows_level_10;  /* WIRE_HELLO_LEVEL_10 */
+    _Atomic uint64_t heard_ns; /* CLOCK_MONOTONIC; 0: never */
+    _Atomic uint64_t address;  /* IPv4, 16 bits of port */
+    _Atomic uint64_t owner;    /* of its key ranges */
+    _Atomic uint64_t limits;   /* as wire_limits, transaction_bytes above; 0: it does not say */
 };
 #define MAILBOX_GATEWAYS_MAX 16384 /* by the number that its ingress has for it */
 

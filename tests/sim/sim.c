@@ -263,7 +263,8 @@ static void loop(struct sim *sim) {
             continue;
         look_ns = sim->now_ns + 10 * SIM_MS;
         sim_check_held(sim);
-        sim_damage_operator(sim);
+        if (sim_damage_needs_operator(sim))
+            longjmp(*sim->escape, 1); /* `maroonctl accept-loss` creates a new cluster */
         if (sim->healed && (sim->disasters.finale_ns || sim_check_quiet(sim)) &&
             sim_damage_finale(sim))
             return;

@@ -58,8 +58,8 @@ void sim_fault_disk(struct sim *sim, struct sim_node *node, struct sim_random *r
 void sim_fault_damage(struct sim *sim, struct sim_random *random);
 void sim_damage_ambush(struct sim *sim); /* after each pass of any seed */
 void sim_fault_rollback(struct sim *sim);
-/* After the last fault: accepts a loss that the nodes cannot rule out. For any seed. */
-void sim_damage_operator(struct sim *sim);
+/* After the last fault: whether there may be a loss that the nodes cannot rule out. For any seed. */
+bool sim_damage_needs_operator(struct sim *sim);
 /* Whether the repair has ended, and the node's own disk holds all that it has executed. */
 bool sim_damage_repaired(struct sim *sim, struct sim_node *node);
 

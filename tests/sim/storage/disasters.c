@@ -167,15 +167,13 @@ static bool is_undecidable(const struct sim *sim) {
     return best.seq >= sim->checks.committed && above >= sim->members.committed.quorum;
 }
 
-void sim_damage_operator(struct sim *sim) {
+bool sim_damage_needs_operator(struct sim *sim) {
     if (!sim->config.storage.damages_all || sim->now_ns < sim->config.fault_ns + UNDECIDED_NS ||
-        sim->tally[SIM_TALLY_damage_accepted] || !is_undecidable(sim))
-        return;
+        !is_undecidable(sim))
+        return false;
     SIM_TRACE(sim, "--", "ACCEPT-LOSS");
     SIM_COUNT(sim, damage_accepted);
-    for (uint32_t i = 0; i < sim_nodes(sim); i++)
-        sim_node_push(sim, &sim->nodes[i], SIM_ITEM_EVENT, NULL,
-                      &(struct replica_event){.kind = REPLICA_EVENT_ACCEPT_LOSS});
+    return true;
 }
 
 bool sim_damage_repaired(struct sim *sim, struct sim_node *node) {
