@@ -12,6 +12,7 @@
 #include "perf/clock.h"
 #include "perf/cluster.h"
 #include "perf/fabric.h"
+#include "proto/wire_directory.h"
 
 enum { GUEST = 2, SESSION = 1000003, OWNER = 0xb1a57e5, RANGE = 999, PASSES = 2000 };
 #define CONFIGURATION UINT64_C(0x6d61726f6f6e) /* as in perf/cluster.c */
