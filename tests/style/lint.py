@@ -12,7 +12,7 @@ import llvm
 import repository
 import tidy
 
-ANALYZED = "ad2135ed"  # advance this to a commit that has passed; `make soak` analyzes everything
+ANALYZED = "8dfc5399"  # advance this to a commit that has passed; `make soak` analyzes everything
 RECENT_COMMITS = 10  # analyzed instead by a clone that lacks ANALYZED
 MYPY = ("--strict", "--cache-dir=/dev/null", "--ignore-missing-imports",
         "--follow-imports=skip", "--allow-subclassing-any")  # exempt files have no types
