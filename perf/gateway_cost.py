@@ -1,4 +1,4 @@
-"""Profile `gateway`: the CPU time that a gateway process spends on one bank transfer, for each protocol, compared with the previous release.
+"""Profile `gateway`: the CPU time that a gateway spends on one bank transfer, for each protocol, compared with the previous release.
 
 h2load calls one node through one gateway on the loopback. Each measurement starts a new gateway, and subtracts the cost of a short run
 from that of a long one, which removes the handshakes. A call that moves no money fails the profile.

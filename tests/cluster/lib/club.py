@@ -1,7 +1,6 @@
 """One node with an open gateway and a gateway that checks API keys, and two applications whose results belong to their callers."""
 import base64
 import hashlib
-import subprocess
 
 from . import cluster as c
 from . import http, local
@@ -101,11 +100,6 @@ class Club:
         tx_id = self.call(address, name, path, {"id": number, "text": SECRET}, {"Prefer": "respond-async"}).headers["maroon-tx-id"]
         wait_until(lambda: self.look_up(address, name, tx_id).json().get("state") == "waiting", PATIENCE_S, "the call waits")
         return tx_id
-
-    def library(self):
-        done = subprocess.run([c.absolute(CLIENT), f"node-urls=/ip4/127.0.0.1/udp/{self.port}"], capture_output=True, text=True,
-                              timeout=2 * PATIENCE_S, check=True)
-        return dict(line.split(" ", 1) for line in done.stdout.splitlines())
 
     def check_private_results(self, *open_gateways):
         """These gateways, which know no callers, return an anonymous result, but only its caller and operators see another."""

@@ -9,7 +9,7 @@ COURIER = "courier.v1.Courier"
 class Site:
     def __init__(self, cluster, services, node_flags=(), application="courier", edit_proto=None, legacy=False):
         """services: the text of the outside-file. edit_proto: changes the text of the .proto file before it is deployed.
-        legacy: without (maroon.semantics) = 2."""
+        legacy: as release 0.2.0 built it."""
         port = local.free_port()
         self.address, self.admin = f"127.0.0.1:{port}", f"127.0.0.1:{port + 1}"
         folder = cluster.workdir / str(port)
@@ -30,7 +30,7 @@ class Site:
         cluster.others += [self.node.start(), self.gateway.start()]
         cluster.copy_application(c.ROOT / "tests/cluster/apps" / application).rename(self.source)
         if legacy:
-            apps.drop_semantics(self.source)
+            apps.drop_semantics(self.source, abi=2)
         if edit_proto:
             proto = self.source / f"{application}.proto"
             proto.write_text(edit_proto(proto.read_text()))

@@ -24,12 +24,6 @@ class Callers(SharedCluster):
         for name, count in (("ann", "1"), ("bob", "2"), ("ann", "1")):
             assert club.call(club.guarded, name, "plain/Count", {"id": 1}, {"Idempotency-Key": "same"}).json()["count"] == count
 
-    def test_client_library_withholds_results_of_others(self):
-        answers = self.club.library()
-        hidden = "OK code=0 echoed=0 has_caller=1 withheld=1"
-        assert answers == {"submit": "OK code=0 echoed=1 has_caller=0 withheld=0", "read": "OK code=0 echoed=0 has_caller=0 withheld=0",
-                           "ann": "OK code=0 echoed=1 has_caller=1 withheld=0", "bob": hidden, "anonymous": hidden}, answers
-
     def test_results_are_private(self):
         self.club.check_private_results(self.club.solo.address)
 

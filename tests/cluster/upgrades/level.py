@@ -59,7 +59,7 @@ def forgotten(cluster, old):
     now = config(cluster)
     assert now["protocolVersion"] == c.LEVEL and now["foundedVersion"] == 3, now
     cluster.etcd.put("/maroon/test/config", json.dumps({**now, "protocolVersion": released.LEVEL}))
-    refused(cluster, 2, old, f"store has another format version than this program ({released.LEVEL})")
+    refused(cluster, 2, old, f"store has format version {c.LEVEL}, this program reads up to {released.LEVEL}")
     for index in range(3):
         begin(cluster, index, c.NODE)
     for index in range(3):

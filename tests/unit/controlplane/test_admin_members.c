@@ -8,6 +8,7 @@
 #include <cmocka.h>
 
 #include <arpa/inet.h>
+#include <assert.h>
 #include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -68,6 +69,7 @@ static int send_to(int to_port, const char *line, const char *body) {
                                   .sin_port = htons((uint16_t)to_port),
                                   .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
     int fd = socket(AF_INET, SOCK_STREAM, 0);
+    assert(fd >= 0);
     assert_int_equal(connect(fd, (struct sockaddr *)&address, sizeof address), 0);
     assert_true(
         dprintf(fd, "%s HTTP/1.0\r\nContent-Length: %zu\r\n\r\n%s", line, strlen(body), body) > 0);

@@ -104,6 +104,7 @@ static uint64_t now_ns(void) {
 static void show_ranges(struct node *node, enum mailbox_node_role role, uint8_t leader,
                         uint32_t range_count) {
     struct mailbox_facts facts = {.role = role,
+                                  .level = wire_level_newest,
                                   .node_index = node->config.node_index,
                                   .node_count = node->config.node_count,
                                   .leader = leader,

@@ -6,6 +6,7 @@
 
 #include <cmocka.h>
 
+#include <assert.h>
 #include <glob.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -45,7 +46,8 @@ static size_t count_files(const char *pattern) {
 
 static void flip_last_byte(const char *path) {
     FILE *file = fopen(path, "r+e");
-    assert_true(file && fseek(file, -1, SEEK_END) == 0);
+    assert(file != NULL);
+    assert_int_equal(fseek(file, -1, SEEK_END), 0);
     const int byte = fgetc(file);
     assert_true(fseek(file, -1, SEEK_END) == 0 && fputc(byte ^ 1, file) != EOF);
     assert_int_equal(fclose(file), 0);

@@ -21,7 +21,8 @@ def main():
 
     class Node(http.server.BaseHTTPRequestHandler):
         def do_GET(self):
-            body = {"/v1/status": b'{"role": "leader", "execSeq": "39", "executingSeq": "40"}', "/v1/snapshot?poll=1&newer_than=39": state}.get(self.path)
+            body = {"/v1/status": b'{"role": "leader", "execSeq": "39", "executingSeq": "40"}',
+                    "/v1/snapshot?poll=1&newer_than=39": state}.get(self.path)
             self.send_response(200 if body else 404)
             self.send_header("Content-Length", str(len(body or b"")))
             self.end_headers()

@@ -140,7 +140,7 @@ static void test_a_partition_that_is_busy_leaves_the_call_in_doubt(void **state)
         struct outcome_call call = {.attempts = defaults.attempts};
         const enum outcome_action action = outcome_conclude(&call, &defaults, &v).action;
         assert_int_equal(v.class, OUTCOME_NOT_STARTED);
-        assert_int_equal(outcome_to_wire(&call, action, &v, 10),
+        assert_int_equal(outcome_to_wire(&call, action, &v),
                          partition ? OUTCOME_WIRE_UNKNOWN : OUTCOME_WIRE_NOT_DONE);
     }
     const struct outcome_reply unreachable = {.error = MRN_ERR_UNAVAILABLE, .partition = true};

@@ -244,7 +244,8 @@ void forge(struct net_address from, const struct side *to, uint32_t session, enu
     struct wire_writer writer;
     wire_writer_begin(&writer, ret_packet->bytes, sizeof ret_packet->bytes, to->config.stage,
                       session);
-    memcpy(wire_writer_frame(&writer, kind, 0, payload_bytes), payload, payload_bytes);
+    const uint8_t flags = kind == WIRE_HELLO ? WIRE_HELLO_LEVEL_10 : 0;
+    memcpy(wire_writer_frame(&writer, kind, flags, payload_bytes), payload, payload_bytes);
     ret_packet->length_bytes = wire_writer_end(&writer, 1, CONFIGURATION_ID);
     ret_packet->from = from;
     ret_packet->to = to->address;

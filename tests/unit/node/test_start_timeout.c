@@ -5,6 +5,7 @@
 
 #include <cmocka.h>
 
+#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -22,6 +23,7 @@ static void test_only_work_extends_the_timeout(void **state) {
     const int length = snprintf(name, sizeof name, "@maroon-test-%d", (int)getpid());
     memcpy(address.sun_path + 1, name + 1, (size_t)length - 1);
     const int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+    assert(fd >= 0);
     assert_int_equal(bind(fd, (const struct sockaddr *)&address,
                           (socklen_t)(offsetof(struct sockaddr_un, sun_path) + (size_t)length)),
                      0);

@@ -45,8 +45,8 @@ RIGHT = {
     "tables": table('key: "id" index {name: "by_name" fields: ["name"] unique: true} index {name: "all" fields: ["id"]}'),
     "two keys": table('key: ["name", "id"] index {name: "by_id" fields: ["id"]} max_rows: 7'),
     "long keys": timed('key: ["from", "to", "id"] ordered: true expires: "t" index {name: "by_all" fields: ["d", "o", "b", "e"]}',
-                           "string from = 1; bytes to = 2; uint64 id = 3; double d = 4; optional string o = 5; optional bytes b = 6;"
-                           "enum E { A = 0; } optional E e = 7;"),
+                       "string from = 1; bytes to = 2; uint64 id = 3; double d = 4; optional string o = 5; optional bytes b = 6;"
+                       "enum E { A = 0; } optional E e = 7;"),
     "an index that serves expiry": timed('key: "id" expires: "t" index {name: "by_expiry" fields: ["t"] unique: true}'),
     "renamed": table('key: "id" was: "Line"'),
     "unbounded": field("string a = 1; bytes b = 2; repeated uint64 c = 3; double d = 4; float e = 5; repeated bytes f = 6;"),
