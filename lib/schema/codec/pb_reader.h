@@ -44,6 +44,7 @@ static inline struct bytes pb_bytes(struct pb_value value) {
 }
 
 static inline size_t pb_length(struct bytes bytes) {
+    /* NOLINTNEXTLINE(clang-analyzer-core.NullPointerArithm): both are null, or neither is */
     return (size_t)(bytes.end - bytes.at);
 }
 

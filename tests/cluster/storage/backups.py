@@ -61,7 +61,7 @@ class OldNode(Node):
 
     def wait_ready(self):
         _, self.old_status = samples.settle([self.node], [self.admin])
-        http.request(self.admin, "/v1/dump", "POST").expect(503)
+        http.request(self.admin, "/v1/dump", "POST").expect(409)
         samples.upgrade_nodes([self.node], [self.admin], kills=False)
         super().wait_ready()
 

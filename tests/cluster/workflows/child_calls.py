@@ -60,7 +60,7 @@ def child_calls(cluster):
     fan_out(site)
     for flag in ("--wasm", "--native"):
         maroonctl.run("app", "test", site.source, flag)
-    assert "3 of 3 tests passed" in maroonctl.run("app", "test", apps.drop_semantics(site.source), "--native").stdout
+    assert "3 of 3 tests passed" in maroonctl.run("app", "test", apps.drop_semantics(site.source, abi=2), "--native").stdout
 
 
 if __name__ == "__main__":

@@ -169,7 +169,7 @@ class Test:
     def __init__(self, cluster):
         self.scripts, self.requests = {}, collections.defaultdict(list)
         self.service, self.flaky = Service(self.scripts, self.requests), Service(self.scripts, self.requests)
-        self.site = Site(cluster, self.file(), edit_proto=(lambda proto: add_routes(proto, 2)) if REST else None)
+        self.site = Site(cluster, self.file(), edit_proto=add_routes if REST else None)
 
     def file(self, remote="", age="retry-for-s = 2", protocol=PROTOCOL):
         return (f"[courier.v1.Remote]\nurl = http://127.0.0.1:{self.service.port}\nat-once = 100\nattempts = {ATTEMPTS}\npause-ms = 10\n"

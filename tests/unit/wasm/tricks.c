@@ -96,8 +96,8 @@ enum mrn_code tricks_no_code(request r, answer a) {
 enum mrn_code tricks_dirty(request r, answer a) {
     counter += r->value;
     sink = ~r->value;
-    for (uintptr_t at = 255; at < 8U << 20; at += 61949)
-        *(volatile uint64_t *)at = ~UINT64_C(0); /* over the ends of lines, too */
+    for (uintptr_t at = 255; at < 8U << 20; at += 61949) /* over the ends of lines, too */
+        *(volatile uint64_t *)at = ~UINT64_C(0);         // NOLINT(*FixedAddressDereference)
     memset((void *)(uintptr_t)(5U << 20), 0x55, 100000);
     memmove((void *)(uintptr_t)(3U << 20), (void *)(uintptr_t)(5U << 20), 70000);
     a->value = counter;
