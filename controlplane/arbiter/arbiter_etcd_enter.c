@@ -58,11 +58,10 @@ static void older_probed(struct arbiter_etcd *arbiter, bool alive) {
     if (!alive)
         arbiter->older_index++;
     else if (arbiter->waiting_logged++ % SAY_EVERY == 0)
-        mrn_log_warning(
-            "waiting_for_older_node",
-            "node=%u address=%s do=\"that node runs a release before 0.5.0: read "
-            "docs/how-to/open-old-data.md before you stop another node\"",
-            arbiter->older_index, mrn_log_quote(arbiter->probed.address));
+        mrn_log_warning("waiting_for_older_node",
+                        "node=%u address=%s do=\"that node runs a release before 0.5.0: read "
+                        "docs/how-to/open-old-data.md before you stop another node\"",
+                        arbiter->older_index, mrn_log_quote(arbiter->probed.address));
     arbiter_etcd_enter_again(arbiter, alive ? AGAIN_MS : 0);
 }
 
