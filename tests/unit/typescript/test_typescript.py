@@ -55,7 +55,8 @@ class Case(unittest.TestCase):
 
     def project(self, schema, source):
         project = self.create("app")
-        (project / "app.proto").write_text(SCHEMA + schema)
+        head = SCHEMA if "(maroon." in schema else SCHEMA.replace('import "maroon/options.proto";', "")  # protoc warns if it is unused
+        (project / "app.proto").write_text(head + schema)
         (project / "src/index.ts").write_text(source)
         return project
 
