@@ -28,7 +28,7 @@ struct dump_store {
     struct object_store *store;
     const _Atomic bool *stop; /* NULL: never */
     struct dump_put *puts;
-    uint32_t open; /* puts and gets under way */
+    uint32_t open; /* puts and gets in flight */
     uint64_t sent_bytes;
     uint64_t checked_bytes; /* read back and found the same */
     uint64_t lies;          /* read back and found missing or different; of `lie` the newest */
