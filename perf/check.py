@@ -39,8 +39,8 @@ WORKLOADS = {
     "tpcc": (500, {"app": "tpcc", "flight": 128, "virtual-step-ns": 20000, "warm-up": 300}),
     "durable_calls": (1000, {"app": "steps", "flight": 64, "virtual-step-ns": 20000}),  # each waits twice for a timer
     "typescript_call": (500, {"app": "accounts", "keyed": 1, "flight": 64, "virtual-step-ns": 20000, "warm-up": 200}),
-    # Three external calls and a timer. Each workflow counts as one transaction.
-    "typescript_workflow": (96, {"app": "workflow", "keyed": 1, "flight": 16, "virtual-step-ns": 20000, "warm-up": 16}),
+    # Three external calls and a timer. Each workflow counts as one transaction. The warm-up outlasts the hashing of the new module.
+    "typescript_workflow": (96, {"app": "workflow", "keyed": 1, "flight": 16, "virtual-step-ns": 20000, "warm-up": 128}),
     # One node without its client, with 100,000 transfers stored. Each transfer counts as one transaction.
     "ledger_single": (20000, {**LEDGER, "flight": 256}),
     "ledger_batched": (80, {**LEDGER, "batch": 500, "flight": 4, "warm-up": 4}),
