@@ -18,7 +18,7 @@ def units(tree, name, drop_in=None):
     """A copy with programs that exist here, so that only the unit is judged."""
     text = (DEPLOY / f"{name}.service").read_text()
     for program, path in (("maroon-node", "maroon-node"), ("maroon-gateway", "maroon-gateway"),
-                          ("maroon-reader", "maroon-reader"), ("maroon-sink", "sink/maroon-sink"),
+                          ("maroon-reader", "maroon-reader"), ("maroon-sink", "cmd/sink/maroon-sink"),
                           ("maroon-hugepages", "hugepages/maroon-hugepages"), ("maroon-nic", fake.ROOT / "deploy/nic/maroon-nic")):
         text = re.sub(rf"(Exec\w+=)\S*/{program} ", rf"\g<1>{fake.BUILD / path} ", text)
     text = re.sub(r"^Documentation=.*\n", "", text, flags=re.M)  # man pages are not installed here
@@ -67,7 +67,7 @@ def keys_exist(tree):
     fake.run([fake.BUILD / "maroonctl", "cert", "init", tree.path])
     fake.run([fake.BUILD / "maroonctl", "cert", "issue", tree.path, "reader", "--role", "data", "--host", "localhost"])
     configs = [("maroon-node", "node.conf"), ("maroon-gateway", "gateway.conf"), ("maroon-reader", "reader.conf")]
-    for program, name, *words in configs + [("sink/maroon-sink", "sink.conf", "postgres")] * ("maroon-sink" in EXPOSURE_MAX):
+    for program, name, *words in configs + [("cmd/sink/maroon-sink", "sink.conf", "postgres")] * ("maroon-sink" in EXPOSURE_MAX):
         text = (fake.ROOT / "deploy/etc" / name).read_text()
         fake.run([fake.BUILD / program, *words, "--check-config", "--config", tree.write(name, text)])
         whole = re.sub("/etc/maroon(/tls)?", str(tree.path), re.sub(r"^# (?=[a-z-]+ = )", "", text, flags=re.M))
