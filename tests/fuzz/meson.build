@@ -32,11 +32,11 @@ fuzzers = {
       files('../../lib/common/timestamp.c', '../../lib/transcode/known.c', '../../lib/transcode/number.c', '../../lib/transcode/json_read.c')]},
 }
 
-clang = find_program('clang', required: false)
-has_libfuzzer = run_command('sh', '-c', 'ls /usr/lib/llvm-*/lib/clang/*/lib/linux/libclang_rt.fuzzer-x86_64.a', check: false).returncode() == 0
+clang = find_program('clang-22', required: false) # Debian's default clang does not know C23
+has_libfuzzer = run_command('sh', '-c', 'ls /usr/lib/llvm-22/lib/clang/*/lib/linux/libclang_rt.fuzzer-x86_64.a', check: false).returncode() == 0
 if clang.found() and has_libfuzzer and get_option('b_sanitize') == 'none'
   fuzz_sanitizers = '-fsanitize=fuzzer,address,undefined'
-  fuzz_flags = ['-g', '-D_GNU_SOURCE', '-march=x86-64-v2', fuzz_sanitizers, '-fno-sanitize-recover=undefined']
+  fuzz_flags = ['-g', '-std=gnu23', '-D_GNU_SOURCE', '-march=x86-64-v2', fuzz_sanitizers, '-fno-sanitize-recover=undefined']
   foreach folder : include_roots # relative paths, so that clones share ccache's results
     fuzz_flags += ['-I@SOURCE_ROOT@' / folder, '-I' + folder]
   endforeach
