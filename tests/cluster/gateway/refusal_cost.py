@@ -32,7 +32,7 @@ enum mrn_code load_put(const struct load_list *in, struct load_item *out) { retu
 enum mrn_code load_hook(const struct load_list *in, struct load_item *out) { return MRN_CODE_OK; }
 enum mrn_code load_fetch(struct mrn_task *task, const struct load_item *in, struct load_item *out) {
     struct load_list list;
-    return api_get(task, in, &list);
+    return api_get(task, in, &list) ? MRN_CODE_ABORTED : MRN_CODE_OK; /* an uncaught fault would pause the call */
 }
 """
 
