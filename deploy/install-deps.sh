@@ -26,7 +26,7 @@ run_packages="gcc tcc libc6-dev make meson ninja-build pkg-config python3 curl c
   libnghttp2-dev libgnutls28-dev zlib1g-dev libcjose-dev libcsv-dev libsqlite3-dev libsystemd-dev"
 [ "$(uname -m)" != x86_64 ] || run_packages="$run_packages libipsec-mb-dev"
 develop_packages="clang lld"
-test_packages="$develop_packages wabt libclang-rt-22-dev clang-format-22 clang-tidy-22 clang-tools-22 libcmocka-dev valgrind jq util-linux procps
+test_packages="$develop_packages wabt libclang-rt-22-dev llvm-22 clang-format-22 clang-tidy-22 clang-tools-22 libcmocka-dev valgrind jq util-linux procps
   etcd-server etcd-client iproute2 socat nftables ethtool openssl nghttp2-client tinyproxy-bin systemd dbus
   debootstrap flake8 mypy shellcheck ccache kmod libpq-dev tmux fish zsh"
 kernel_package= kernel=/var/cache/maroon/kernel

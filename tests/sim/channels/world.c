@@ -7,6 +7,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "common/poison.h"
+
 #define START_US (1000 * SECONDS)
 #define GATEWAY_TIMEOUT_US (3 * SECONDS)
 #define OUTPUTS_PER_PASS_MAX 2000
@@ -429,6 +431,7 @@ static void endpoint_secure(struct endpoint *endpoint) {
         config.seed[i] = (uint8_t)sim_random_next(&world.random);
     if (!endpoint->channel_memory)
         endpoint->channel_memory = allocate_aligned(net_channels_size(WORLD_CAPACITY_MAX));
+    unpoison(endpoint->channel_memory, net_channels_size(c->capacity)); /* of an earlier process */
     memset(endpoint->channel_memory, 0, net_channels_size(c->capacity));
     net_channels_init(endpoint->sessions, endpoint->channel_memory, &config);
     endpoint->tls = (struct stub_tls){.identity = &endpoint->process->identity,
