@@ -11,6 +11,7 @@ import re
 
 import programs
 from live import SOURCES, Live
+from programs import Kind, Op
 from world import PHASES
 
 from lib import cluster as c
@@ -19,6 +20,7 @@ from lib.process import wait_until
 
 CODES = ("ok canceled unknown invalid_argument deadline_exceeded not_found already_exists permission_denied resource_exhausted "
          "failed_precondition aborted out_of_range unimplemented internal unavailable").split()
+MISROUTE = Op(Kind.PAY, 2)
 
 parser = argparse.ArgumentParser(description=__doc__)
 parser.add_argument("language", choices=SOURCES)
@@ -28,9 +30,13 @@ OPTIONS = parser.parse_args()
 
 
 def generate(seed):
-    """Replaces each trap by an error, because a bug would pause the call."""
+    """Replaces each trap by an error, and catches the fault of a request that cannot be sent. Both would pause the call."""
     program = programs.generate(random.Random(seed), programs.steady)
-    program.ops[:] = [op._replace(a=0) if op.kind == programs.Kind.FAIL else op for op in program.ops]
+    for at, op in enumerate(program.ops):
+        if op.kind == Kind.FAIL:
+            program.ops[at] = op._replace(a=0)
+        elif op.kind == Kind.JOIN and program.ops[op.a] == MISROUTE:
+            program.ops[at] = op._replace(b=0)
     return program
 
 

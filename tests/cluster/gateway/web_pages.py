@@ -9,7 +9,7 @@ import tempfile
 import time
 
 from lib import cluster as c
-from lib import http, local, mock, nginx, sse
+from lib import apps, http, local, mock, nginx, sse
 from lib.cases import SharedCluster
 from lib.issuer import Signer
 from lib.process import Process, wait_until
@@ -160,9 +160,8 @@ class WebPages(SharedCluster):
         (cls.cluster.workdir / "auth.conf").write_text(AUTH.replace("DOWN", cls.down))
         flags = ("--auth-file", "auth.conf", "--http-trusted-proxies", "127.0.0.1", "--http-import", "on", "--http-allowed-origins")
         cls.solo = Solo(cls.cluster, local.free_port(), gateway_flags=(*flags, LISTED))
-        for name, proto, source in (("club", PROTO, SOURCE), ("old", OLD_PROTO, OLD_SOURCE)):
-            cls.solo.write(name, proto, source)
-            cls.solo.deploy(name)
+        cls.solo.deploy(cls.solo.write("club", PROTO, SOURCE))
+        cls.solo.deploy(apps.drop_semantics(cls.solo.write("old", OLD_PROTO, OLD_SOURCE), abi=2))
         cls.open = cls.solo.add_gateway("open", *flags, f"*,{LISTED}")
         cls.open_gateway = cls.cluster.others[-1]
         cls.session = cls.token()

@@ -39,7 +39,8 @@ def holder(name, files):
 def page(node, files, gateways=(), **changes):
     """Of one of two nodes. `gateways`: the files of each."""
     link = {"connected": True, "encrypted": True, "refusal": None}
-    return {"node": node, "nodeCount": 2, "mode": "required", "identity": holder("node", files), "revoked": 0, "reporting": True,
+    return {"node": node, "mode": "required", "identity": holder("node", files), "revoked": 0, "reporting": True,
+            "membership": {"members": [{"index": 0}, {"index": 1}]},
             "nodes": [{**link, "node": 1 - node, "port": "gossip", "name": "node", "issuer": FILES[files][0], "expires": None}],
             "gateways": [{**link, **holder(f"g{i}", theirs), "address": f"10.0.{i // 256}.{i % 256}:4000", "mode": "required",
                           "nodeIssuer": FILES[files][0], "revoked": 0} for i, theirs in enumerate(gateways)],
