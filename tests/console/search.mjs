@@ -156,7 +156,7 @@ await step(
     await button("Resolve", dialog).click();
     assert.equal(await stage("receipt", customer), "r&17");
   },
-  /400.*tasks\/encode/,
+  /400.*tasks\/encode|404.*tasks\/outside/, // the list may refresh while the call is being resolved
 );
 
 await step(
