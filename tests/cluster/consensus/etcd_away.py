@@ -151,14 +151,15 @@ def check_leader_shown(cluster):
     shown = cluster.ctl("leader")
     assert re.search(rf"^leader: node {cluster.leader()}, term \d+$", shown, re.M), shown
     # NODE RING ROLE TERM KEY-REVISION ... TIMEOUT DELAY: the next behind the leader waits one timeout, each behind it a turn more.
+    # The timeout includes the grace after pauses, but a turn does not, so only the floor bounds it.
     rows = [line.split() for line in shown.splitlines() if re.match(r"^\d ", line)]
     ring = {row[0]: int(row[1]) for row in rows}
     leads = [row[0] for row in rows if row[2] == "leader"][0]
     delays = {}
     for row in rows:
-        distance, slice_us, delays[row[0]] = (ring[row[0]] - ring[leads]) % 3 or 3, int(row[-2]), int(row[-1])
-        assert delays[row[0]] >= distance * slice_us - distance, shown
-        assert distance > 1 or delays[row[0]] <= c.CALM["election-timeout-max-us"], shown  # the grace after pauses extends the timeout
+        distance, timeout_us, delays[row[0]] = (ring[row[0]] - ring[leads]) % 3 or 3, int(row[-2]), int(row[-1])
+        assert delays[row[0]] >= timeout_us + (distance - 1) * arguments.floor_us, shown
+        assert distance > 1 or delays[row[0]] <= c.CALM["election-timeout-max-us"], shown
     soonest = min((node for node in ring if node != leads), key=delays.get)
     assert f"next to try: node {soonest}, after {delays[soonest]} us" in shown, shown
 
