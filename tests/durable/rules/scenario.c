@@ -4,6 +4,8 @@
 #include <string.h>
 
 #include "clock.h"
+#include "gateway/outside/pace.h"
+#include "proto/minmax.h"
 #include "tests/sim/sim_random.h"
 
 #define COUNT(array) (sizeof(array) / sizeof *(array))
@@ -198,6 +200,22 @@ static void add_crowd(void) {
     }
 }
 
+/* Requests time out and then hang again, so the service's limit is full and has stopped growing. Then a call needs
+ * another of its methods. */
+static void add_stuck_service(void) {
+    const uint32_t stuck_ms = TIMEOUT_MS + 1000;
+    for (uint32_t i = 0; i <= PACE_LEAST; i++) {
+        const uint16_t routine = add_routine(TARGET__RUN, 0, -1);
+        struct operation *ops = &scenario.ops[routine * STRIDE];
+        ops[0] =
+            i ? (struct operation){KIND__CALL, TARGET__PAY, .trouble = TROUBLE_HANGS, .troubled = 2}
+              : (struct operation){KIND__CALL, .target = TARGET__LOOK};
+        ops[1].kind = KIND__AWAIT;
+        add_action(ACTION_START, routine, 10)->at_ms += i ? 0 : stuck_ms;
+    }
+    scenario.heals_ms = max_of(scenario.heals_ms, CLOCK_START_MS + stuck_ms + 1000);
+}
+
 /* A call is canceled while it awaits a request in trouble. */
 static void add_canceled_call(void) {
     const uint16_t routine = add_routine(TARGET__RUN, 0, -1);
@@ -357,6 +375,8 @@ void scenario_generate(uint64_t seed, enum dialect dialect, bool upgrades) {
         add_hasty_jobs();
     if (dialect != DIALECT_C_LEVEL_9 && !upgrades)
         add_takeovers();
+    if (scenario.routine_count + PACE_LEAST < ROUTINES_MAX && chance(8))
+        add_stuck_service();
 }
 
 /* A call pays one of two payees, depending on a row that changes only in the lost history. */
